@@ -171,7 +171,7 @@ func (c *Stream) handleControl() error {
 }
 
 // pongLater sends the pong for a ping from another goroutine. If several pings arrive before it writes, it answers only the latest.
-// A failed write closes the socket, which waits for the callback of a pipe.Reader, so such a reader must not write itself.
+// A failed write closes the socket, and closing waits for the callback of a pipe.Reader, so that callback must not write the pong.
 func (c *Stream) pongLater(payload []byte) {
 	unanswered := c.ping.Swap(&payload)
 	if unanswered != nil {

@@ -16,7 +16,7 @@ type Hooks struct {
 	// SetTunnel gives the agent the function that sends its reports, whenever the backend has a new tunnel to a node with
 	// wire.FeatureProcesses. It is called with nil when that tunnel has ended.
 	SetTunnel func(Send)
-	// StopProcess is called when an operator has closed a room.
+	// StopProcess is the hook that tells the agent to stop the process of a room that an operator has closed.
 	StopProcess func(wire.RoomID)
 	// StartedElsewhere is called when another backend has started a room that this one gave up with Start.Fail. took is the duration of
 	// that start.
@@ -37,7 +37,7 @@ type Report struct {
 
 type hooksKey struct{}
 
-// With returns a context for a backend that calls hooks, which may be nil.
+// With returns a copy of ctx that carries hooks, so that a backend that runs with it calls them. hooks may be nil.
 func With(ctx context.Context, hooks *Hooks) context.Context {
 	return context.WithValue(ctx, hooksKey{}, hooks)
 }

@@ -19,9 +19,9 @@ type Start interface {
 	Data() []byte
 	// Succeed reports a start that has taken the given time. The backends on which the room has failed learn of it.
 	Succeed(took time.Duration)
-	// Fail offers the room to the other backends, with data for the next one, and reports whether it has left. It waits for the node, so
-	// no handler may call it. The node repeats all open requests and upgrades, and all unacknowledged messages, so none of them may have
-	// had an effect, or have one before Fail returns.
+	// Fail offers the room to the other backends, with data for the next one, and reports whether the room has left this backend. It
+	// waits for the node, so no handler may call it. The node repeats all open requests and upgrades, and all unacknowledged messages, so
+	// none of them may have had an effect, or have one before Fail returns.
 	Fail(data []byte) (hasLeft bool)
 	// Decline is like Fail for a backend that has not tried to start the room, for example because it is full.
 	Decline(data []byte) (hasLeft bool)

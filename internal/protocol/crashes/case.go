@@ -26,7 +26,7 @@ type Case struct {
 	Record
 	// CrashedAt is when this node last learned of the crash of a backend that had the room. It is zero without a record.
 	CrashedAt time.Time
-	// TraceFor is how long a backend that loads the room must report its calls, or 0.
+	// TraceFor is how long a backend that loads the room must report its handler calls. It is 0 if the room needs no trace.
 	TraceFor time.Duration
 }
 

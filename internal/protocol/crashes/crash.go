@@ -28,7 +28,8 @@ const (
 	maxChanceHits = 4
 	// backlogTime is how long after the start of a room's trace its calls are assumed to have waited behind its suspect call.
 	backlogTime = 250 * time.Millisecond
-	// tryWindow is how soon a suspect call should start once it may run and its room is loaded. Later, it is assumed never to return.
+	// tryWindow is how soon a suspect call should start once it may run and its room is loaded. After that, it is assumed that nobody
+	// will repeat the call.
 	tryWindow = time.Second
 	// Record.Uptime counts in uptimeUnit. If two backends crash at uptimes that differ by less than sameUptime, a bad deploy may be the
 	// cause instead of a call.
@@ -47,7 +48,7 @@ type End struct {
 	OnlySuspects bool           // no call is blamed or found to be fatal
 }
 
-// uptime returns how long the backend has been up, in uptimeUnit. It is 0 if that is unknown or very long.
+// uptime returns how long the backend had been up when it ended, in uptimeUnit. It is 0 if that is unknown or overflows a uint16.
 func (e End) uptime() uint16 {
 	if units := e.At.Sub(e.UpSince) / uptimeUnit; units > 0 && units <= math.MaxUint16 {
 		return uint16(units)

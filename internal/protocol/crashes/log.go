@@ -12,7 +12,7 @@ import (
 const (
 	// TTL is how long a record lasts after its last report, and the longest time between two crashes in a row.
 	TTL = 10 * time.Minute
-	// untracedCrashes is the number of crashes in a row after which an app's rooms are traced. One is no sign of a faulty room.
+	// untracedCrashes is the number of crashes in a row after which an app's rooms are traced. A single crash is no sign of a faulty room.
 	untracedCrashes = 2
 	// shortestTrace is how long a room is traced at first, which covers the calls that it repeats after a failover. The SDKs leave out
 	// calls if tracing slows a room, and may then miss the fatal call. So the time doubles while crashes go on and no fatal call is found.
@@ -46,13 +46,13 @@ type Header struct {
 type Backends interface {
 	// Gen returns the generation of a backend's latest tunnel, or 0 if the backend is gone.
 	Gen(id wire.BackendID) wire.Gen
-	// Oldest returns the oldest live backend of an app, or 0 if it has none.
+	// Oldest returns the ID of an app's oldest live backend, or 0 if the app has none.
 	Oldest(app wire.AppID) wire.BackendID
 }
 
 // A Log has the crash records of all rooms, as one node knows them from Reports. It is safe for concurrent use.
 type Log struct {
-	// Backends must be set before the Log is used.
+	// Backends tells the Log which backends are alive. This field must be set before the Log is used.
 	Backends Backends
 	// OnCause, if set, is called with the Log locked, and with the most probable cause of a crash. isFatal tells whether that crash
 	// has shown the call to be fatal.

@@ -52,7 +52,7 @@ func (c Call) repeats(earlier Call) bool {
 }
 
 const (
-	// maxBlames is the number of crashes after which a room is quarantined, even if each had another call.
+	// maxBlames is how many crashes in a row must point to a room's calls to quarantine it, even if each points to a different call.
 	maxBlames = 4
 	// firstRefusal is how long calls are refused after a room's first fatal call is found. Each further finding doubles that time, which
 	// stays below TTL.
@@ -79,8 +79,8 @@ type Record struct {
 	Findings uint8  // how often in a row a call of the room was found to be fatal
 	Blocked  bool   // the backend fell silent at the start of Suspect
 	Uptime   uint16 // how long that backend had been up, in uptimeUnit; 0 if unknown
-	// RunTime is how long Suspect had been running, in runTimeUnit, or 0 if that was short. A node of version 0.5.0 takes any other value
-	// for a record of version 0.4.0.
+	// RunTime is how long Suspect had been running at the crash, in runTimeUnit, or 0 if that was short. A node of version 0.5.0 mistakes
+	// a record with a nonzero RunTime for one of version 0.4.0.
 	RunTime uint16
 	Unused  [2]byte // zero; only version 0.4.0 sends something here, which Decode drops
 
@@ -146,7 +146,8 @@ func (r *Record) Dropped(sender [16]byte) (numbers []uint64) {
 	return numbers
 }
 
-// FailedAlarm returns the time of the room's newest alarm that has crashed backends, or 0. Its AlarmCrashes count as failed runs.
+// FailedAlarm returns the time for which the room's newest fatal alarm was set, or 0 if no alarm is fatal. Record.AlarmCrashes is the
+// number of that alarm's crashes that count as failed runs.
 func (r *Record) FailedAlarm() uint64 {
 	for _, c := range r.Fatal {
 		if c.Handler == wire.HandlerAlarm {
@@ -223,8 +224,9 @@ func (r *Record) markFatal(c Call, end End) {
 	}
 }
 
-// countAlarmRuns turns the alarm's crashes into failed runs. It quarantines a room whose alarm has run sooner or more often than a
-// failing one does. That room sets it anew on each backend, for example in its load, which resets the count of failed runs.
+// countAlarmRuns counts the crashes of a fatal alarm as failed runs of that alarm. It quarantines the room if the alarm has run again
+// sooner or more often than the SDKs retry a failing one. Such a room sets its alarm anew on each backend, for example in its load,
+// which resets the SDK's count of failed runs.
 func (r *Record) countAlarmRuns(now time.Time) {
 	r.AlarmCrashes = r.Crashes
 	r.Quarantined = false

@@ -36,7 +36,7 @@ func (r *room) isRunning() bool { return r.call != Call{} }
 // busyTime returns the total time of a handler's calls that have ended.
 func (r *room) busyTime(h wire.Handler) time.Duration { return r.busy[h.String()] }
 
-// Has reports whether the room is traced in an epoch.
+// Has reports whether the room is traced in the given epoch.
 func (t *Trace) Has(id wire.RoomID, epoch wire.Epoch) bool {
 	r := t.rooms[id]
 	return r != nil && r.epoch == epoch

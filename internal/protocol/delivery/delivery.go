@@ -79,7 +79,7 @@ func (b *ToBackend) Start(next uint64) {
 // Next returns the number of the client's message that the backend expects next, which is the one after the last sent.
 func (b *ToBackend) Next() uint64 { return b.sent + 1 }
 
-// InFlight returns the first unacknowledged message, and how many messages are in flight.
+// InFlight returns the number of the first unacknowledged message, and how many messages are in flight.
 func (b *ToBackend) InFlight() (first, count uint64) {
 	acked := b.acked.Load()
 	return acked + 1, b.sent - min(b.sent, acked)
@@ -220,7 +220,7 @@ const (
 	messageOverhead = 64
 )
 
-// Start sets the client's kind, and the number of the last message that it has received. state is Unnumbered or Uncounted.
+// Start sets the client's kind, the number of the last message that it has received, and the first state: Unnumbered or Uncounted.
 func (c *ToClient) Start(client Client, seen uint64, state Numbering) {
 	c.client = client
 	c.delivered.Store(seen)
@@ -256,7 +256,7 @@ func (c *ToClient) Message() Decision {
 }
 
 // Queued adds a delivered message's size to the bytes that await an acknowledgement. At ackInterval, it resets that sum and reports that
-// an acknowledgement is due. It does nothing if the backend takes none. It is lock-free.
+// an acknowledgement is due. Otherwise it returns false, and it counts nothing if the backend takes no acknowledgements. It is lock-free.
 func (c *ToClient) Queued(size int) (ackDue bool) {
 	if !c.TakesAcks() || c.unconfirmed.Add(int32(size+messageOverhead)) < ackInterval {
 		return false
@@ -270,7 +270,7 @@ func (c *ToClient) Queued(size int) (ackDue bool) {
 func (c *ToClient) Tick() (ackDue bool) { return c.unconfirmed.Swap(0) != 0 }
 
 // Acked returns Send if the client's acknowledgement must go to the backend, and remembers its number. It returns Skip if the backend takes
-// none, and for old and invented numbers, so that a client cannot flood the tunnel.
+// no acknowledgements, and for old and invented numbers, so that a client cannot flood the tunnel.
 func (c *ToClient) Acked(seq uint64) Action {
 	if !c.TakesAcks() || seq <= c.confirmed || seq > c.Delivered() {
 		return Skip
@@ -318,8 +318,8 @@ func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
 }
 
 // skipTo advances the count of the messages to the client so that next follows, and decides how the client learns of those skipped. An SDK
-// client gets a Gap. Any other client gets Close, unless the backend has started a new session of which it has missed nothing. sameSession
-// is false if the backend has started a new session.
+// client gets a Gap. Any other client gets Close, or None if the backend has started a new session of which the client has missed nothing.
+// sameSession is false if the backend has started a new session.
 func (c *ToClient) skipTo(next uint64, sameSession bool) Decision {
 	from := c.delivered.Swap(next-1) + 1
 	switch {
@@ -333,9 +333,9 @@ func (c *ToClient) skipTo(next uint64, sameSession bool) Decision {
 	return Decision{}
 }
 
-// Open stores the backend's kind for the session's first channel. If the client was in the room before (resumed) and has its count, it may
-// have lost messages. With a legacy backend, an SDK client then gets a Gap, and with a native one the loss is only suspected. In all other
-// cases Open returns None.
+// Open stores the backend's kind for the session's first channel. A client that was in the room before (resumed) and has its count may
+// have lost messages. Open then returns a Gap for an SDK client of a legacy backend, and sets c.suspected if the backend is native. Every
+// result but that Gap is None.
 func (c *ToClient) Open(backend Backend, resumed bool) Decision {
 	c.backend = backend
 	if resumed && !c.is(Uncounted) {
@@ -351,8 +351,8 @@ func (c *ToClient) PathLost(how Loss) { c.losses |= how }
 func (c *ToClient) WasUnreachable() bool { return c.losses&Unreachable != 0 }
 
 // Reopen switches the session to a new path and its kind of backend. moved tells whether the room has a new epoch, in which the messages
-// must be numbered anew. If messages may have been lost, an SDK client gets a Gap at once from a legacy backend, while with a native one
-// the loss is only suspected. In all other cases it returns None.
+// must be numbered anew. If messages may have been lost, Reopen returns a Gap for an SDK client of a legacy backend, and sets c.suspected
+// if the backend is native. Every result but that Gap is None.
 func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 	mayHaveLost := c.backend == Legacy || c.WasUnreachable()
 	c.backend = backend
@@ -379,7 +379,7 @@ func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
 func (c *ToClient) OwnerChanged() { c.losses &^= InTransit }
 
 // ChannelReady is called once the owner node has reopened the session. If the link may have lost messages, it returns a Gap for an SDK
-// client of a legacy backend, and only suspects the loss with a native backend. In all other cases it returns None.
+// client of a legacy backend, and sets c.suspected if the backend is native. Every result but that Gap is None.
 func (c *ToClient) ChannelReady() Decision {
 	if c.losses&InTransit == 0 {
 		return Decision{}

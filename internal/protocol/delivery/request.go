@@ -63,7 +63,7 @@ const (
 // Opened records that the attempt's channel is open on a tunnel.
 func (q *Request) Opened() { q.attempt.opened = true }
 
-// Sent counts one message of the attempt's body, up to 2. An upgrade counts as sent when it is opened.
+// Sent counts one more sent message of the attempt's body. The count stops at 2. An upgrade counts as sent when it is opened.
 func (q *Request) Sent() { q.attempt.sent = min(q.attempt.sent+1, 2) }
 
 // Answered marks that the client has the head of a final response. A later failure then aborts the response, and is never repeated.
@@ -82,7 +82,8 @@ func (q *Request) BodyEvicted() {
 // free memory. The client then learns that cause instead of the close code.
 func (q *Request) LacksOnlyMemory() bool { return q.unhandled && q.bodyEvicted }
 
-// MayBeDuplicate reports whether a handler may already have seen a request with an Idempotency-Key. It then needs wire.RequestRepeated.
+// MayBeDuplicate reports whether the request has an Idempotency-Key, and a handler may have seen an earlier attempt. The next attempt must
+// then be marked with wire.RequestRepeated.
 func (q *Request) MayBeDuplicate() bool { return q.Idempotence == Keyed && q.lost > 0 }
 
 // Interrupted decides on an attempt whose channel has lost its tunnel or its path. It returns End if the attempt has sent anything.

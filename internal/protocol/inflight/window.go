@@ -29,7 +29,7 @@ var borrowed atomic.Int64
 type Window struct {
 	// Initial is the total cost of unacknowledged messages, in bytes, at which the sender must wait while the window has not grown.
 	Initial int
-	// Grows lets the window grow up to wire.MaxWindow.
+	// Grows, if true, lets the window grow beyond Initial, up to wire.MaxWindow.
 	Grows bool
 	// Headroom is the number of bytes that a distant receiver's window gets beyond twice what was acknowledged in the last round trip.
 	Headroom int

@@ -18,7 +18,7 @@ const Forever = time.Duration(math.MaxInt64 / 2)
 
 // Deadline is the end of a lease. The zero value has expired, and a nil Deadline never expires. It is safe for concurrent use.
 type Deadline struct {
-	// Clock replaces [Now] if it is set.
+	// Clock, if set, is the function from which the deadline reads the time, instead of the package's [Now].
 	Clock func() time.Time
 
 	until atomic.Pointer[time.Time]
@@ -27,7 +27,7 @@ type Deadline struct {
 	extended chans.Signal
 }
 
-// Now returns the time on the deadline's clock.
+// Now returns the current time from d.Clock, or from the package's [Now] if d.Clock is nil.
 func (d *Deadline) Now() time.Time {
 	if d.Clock != nil {
 		return d.Clock()
@@ -68,7 +68,7 @@ func (d *Deadline) Grant(longest time.Duration) time.Duration { return min(longe
 // Held reports whether the lease is valid now.
 func (d *Deadline) Held() bool { return d == nil || d.HeldAt(d.Now()) }
 
-// HeldAt is like Held, for a caller that has just read the deadline's clock.
+// HeldAt reports whether the lease is valid at now, which the caller has just read from the deadline's clock. d must not be nil.
 func (d *Deadline) HeldAt(now time.Time) bool {
 	until := d.until.Load()
 	return until != nil && now.Before(*until)

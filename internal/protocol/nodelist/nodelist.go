@@ -96,7 +96,7 @@ func (n Node) distance() time.Duration {
 	return n.RTT.Truncate(rttStep)
 }
 
-// scope is the part of the network in which an address is valid.
+// scope classifies an IP address by its family, and by whether it is a loopback, link-local, private or shared one.
 type scope struct{ ipv4, loopback, linkLocal, private, shared bool }
 
 // sharedRange is the range of RFC 6598, which overlay networks use.

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These limit the delay between two rounds of dialing, in each of which every node's address is tried once.
+// MinDelay and MaxDelay limit the delay between two rounds of dialing. A round tries every node's address once.
 const (
 	MinDelay = 100 * time.Millisecond
 	MaxDelay = 5 * time.Second
@@ -35,7 +35,7 @@ func New(addrs []string, inOrder bool) *Schedule {
 	return s
 }
 
-// Len returns the number of addresses.
+// Len returns the number of node addresses in the schedule.
 func (s *Schedule) Len() int { return len(s.addrs) }
 
 // RoundOver reports whether the next attempt starts a new round because the current one has failed.

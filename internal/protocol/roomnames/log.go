@@ -20,7 +20,8 @@ func LogArgs(id wire.RoomID, name string, more ...any) []any {
 	return append(args, more...)
 }
 
-// Logger returns a logger that adds the room's name to each line with the attributes "app" and "room", if d knows it.
+// Logger wraps log so that each line that has the attributes "app" and "room" also gets the room's name as "roomName", if the directory
+// knows that name.
 func (d *Directory) Logger(log *slog.Logger) *slog.Logger {
 	return slog.New(namingHandler{Handler: log.Handler(), names: d})
 }

@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// generationSize is how many names of rooms that are no longer in use fill one of a Directory's two maps for them. Older ones are dropped.
+// generationSize is the capacity of each of a Directory's two maps for the names of rooms that are no longer in use. When the newer map is
+// full, it replaces the older one, whose names are forgotten.
 const generationSize = 20_000
 
 // Directory has the name of each room that is in use on a node, and of the rooms that were used last. It is safe for concurrent use,

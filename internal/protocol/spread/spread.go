@@ -26,7 +26,7 @@ const (
 	stopTimeout    = time.Second
 )
 
-// Vector holds the highest known sequence number of each origin.
+// Vector maps each origin, which is one start of a node, to the highest known sequence number of its records.
 type Vector map[uint64]uint64
 
 // Page is a batch of a log's records that is small enough for one call to a peer. More is set if further records follow.
@@ -38,12 +38,13 @@ type Page struct {
 
 // Log stores one kind of record, numbered by origin, and lets a Topic read and write them in pages. It must be safe for concurrent use.
 type Log interface {
-	// Origin identifies the records that this process creates.
+	// Origin returns the ID of the origin under which this process numbers the records that it creates.
 	Origin() uint64
 	// Seen returns the highest sequence number that the log knows of an origin.
 	Seen(origin uint64) uint64
 	Vector() (Vector, error)
-	// Read returns one page of the records after seen, in the order of each origin. Unless all is set, it reads only its own origin.
+	// Read returns one page of the records whose numbers exceed those in seen, in the order of each origin. It reads the records of all
+	// origins if all is set, and otherwise only those that this process has created.
 	Read(seen Vector, all bool) (Page, error)
 	// Write stores the data of a peer's page. It must accept records that it already has.
 	Write(peer string, data []byte) error
@@ -53,7 +54,7 @@ type Log interface {
 type Peer struct {
 	Name, Region string
 	Start        uint64 // changes when the node restarts
-	// Call passes a request to the peer's [Node.Serve].
+	// Call is the function that sends an encoded request to the peer's [Node.Serve], and returns the response.
 	Call func(ctx context.Context, request []byte) ([]byte, error)
 }
 

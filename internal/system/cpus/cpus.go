@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 )
 
-// reservedFor is the value of GOMAXPROCS before Reserve, or 0.
+// reservedFor is the value that GOMAXPROCS had before Reserve raised it. It is 0 until Reserve is called.
 var reservedFor atomic.Int64
 
 // Reserve raises GOMAXPROCS to Cores plus Slots plus one. Only its first call has an effect. It affects the whole process, so only a
@@ -34,7 +34,7 @@ func Cores() int {
 // Slots returns the number of cores that the intake of new clients may use: half of all cores, but at least one.
 func Slots() int { return max(Cores()/2, 1) }
 
-// Quota returns the CPU quota of the process's cgroup, in cores. It returns 0 if there is none, or if the machine has no more than that.
+// Quota returns the CPU quota of the process's cgroup, in cores. It returns 0 without a quota, or if the quota covers all of the CPUs.
 func Quota() float64 {
 	if quota := readQuota("/"); quota < float64(runtime.NumCPU()) {
 		return quota

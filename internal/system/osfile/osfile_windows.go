@@ -36,5 +36,5 @@ func SyncDir(string) error { return nil }
 // isSharedByRoot always returns false, because Windows has no permission bits.
 func isSharedByRoot(fs.FileInfo) bool { return false }
 
-// Owner always returns false, because Windows has no numeric IDs of users.
+// Owner always returns 0, 0 and false, because Windows has no numeric IDs for a file's user and group.
 func Owner(fs.FileInfo) (user, group int, ok bool) { return 0, 0, false }

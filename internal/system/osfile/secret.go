@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// containerSecrets is where Docker, Compose and Podman put secrets. Compose copies one that comes from a variable, without a mount.
+// containerSecrets is the directory in which Docker, Compose and Podman put secrets. A secret there need not be a mount, because Compose
+// copies those that come from a variable.
 const containerSecrets = "/run/secrets/"
 
 // openSecret opens a file with a secret for reading. It fails unless the file is a regular one that only its owner can access, or that

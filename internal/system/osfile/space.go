@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Space returns the bytes that an unprivileged user can still write to the file system of path, and its size.
+// Space returns how many bytes an unprivileged user can still write to the file system of path, and that file system's total size.
 func Space(path string) (free, size uint64, err error) {
 	var st unix.Statfs_t
 	err = unix.Statfs(path, &st)

@@ -31,7 +31,7 @@ type Command struct {
 
 // Group starts child processes and stops them together. The zero value is an empty group.
 type Group struct {
-	// Trunkline is the program of the group's nodes. It defaults to the current executable.
+	// Trunkline is the path of the trunkline executable that runs the group's nodes. It defaults to the current executable.
 	Trunkline string
 	// Launcher is a command with its arguments, such as taskset, that StartDev puts before Trunkline, which must then be set. It must
 	// replace itself with the node.
@@ -122,7 +122,7 @@ func (g *Group) startChild(c Command, onLine func(string)) (p *Process, err erro
 	return p, nil
 }
 
-// ReadyLine returns the first line of standard output if Command.WaitReady was set.
+// ReadyLine returns the child's first line of standard output, or "" if the child was not started with Command.WaitReady.
 func (p *Process) ReadyLine() string { return p.readyLine }
 
 // Tail returns the last 4 KiB of the child's combined output. It is empty unless the child was started by a Group.

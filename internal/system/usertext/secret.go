@@ -13,12 +13,12 @@ const maxSecretFileBytes = 1 << 20
 
 // Secret is the content of a file with a secret, in three forms: as clean text, as trimmed bytes, and as the whole file.
 type Secret struct {
-	// Text is the [Clean] text, without surrounding white space.
+	// Text is the file's text after [Clean], without surrounding white space.
 	Text string
 	// Raw is the file's bytes without surrounding white space. Versions before 0.3.0 use it as the secret, so an existing app
 	// may have it.
 	Raw string
-	// Bytes is the whole file.
+	// Bytes is the file's complete content, unchanged.
 	Bytes string
 }
 

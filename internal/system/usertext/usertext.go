@@ -20,15 +20,15 @@ import (
 
 const bom = "\ufeff"
 
-// Errors for text that cannot be decoded.
+// These errors report text whose encoding the package cannot decode.
 var (
 	ErrUTF32   = errors.New("the encoding is UTF-32; save the text as UTF-8")
 	ErrUTF16   = errors.New("the encoding looks like UTF-16, but the text is damaged or mixes encodings; save it as UTF-8")
 	ErrNotUTF8 = errors.New("the encoding is neither UTF-8 nor UTF-16; save the text as UTF-8")
 )
 
-// detectUTF16 returns the byte order if the text starts with a byte order mark of UTF-16, or with an ASCII character and a
-// zero byte in either order.
+// detectUTF16 returns the byte order if the text starts with a byte order mark of UTF-16, or with an ASCII character and a zero byte in
+// either order. Otherwise ok is false.
 func detectUTF16(start []byte) (order encodings.Endianness, ok bool) {
 	isASCII := func(c byte) bool { return c >= '\t' && c <= '~' }
 	switch {
@@ -139,7 +139,8 @@ func ReadPEM(path string) ([]byte, error) {
 }
 
 // NewReader returns a reader that yields a stream's text as UTF-8 without a byte order mark, and converts UTF-16. A stream may be binary,
-// so UTF-16 without a mark must begin with two ASCII characters. NewReader waits for those, and otherwise never beyond the first line.
+// so UTF-16 without a mark must begin with two ASCII characters. To find the encoding, NewReader blocks for up to four bytes, but not
+// beyond a first line in UTF-8.
 func NewReader(stream io.Reader) io.Reader {
 	r := bufio.NewReader(stream)
 	start, _ := r.Peek(1)
