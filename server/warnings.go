@@ -65,7 +65,7 @@ func (c *DevConfig) Warnings(given []string) []string {
 	return append(warnings, c.staticWarnings()...)
 }
 
-// describePrivate returns a warning for each of addrs that is private, with the advice to change flag, if the node serves a public zone.
+// describePrivate returns a warning for each private address in addrs, with the advice to change flag, if --dns-zone is a public zone.
 func (s *Config) describePrivate(flag string, addrs ...netip.Addr) (warnings []string) {
 	for _, addr := range addrs {
 		if s.DNSZone != "" && !dns.IsPrivateZone(s.DNSZone) && dns.IsPrivate(addr) {

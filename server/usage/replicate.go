@@ -60,8 +60,8 @@ type replication struct {
 	readers                sync.Map // a mutex for each app
 }
 
-// syncs records when the peers' records were last copied for one kind of query, which peers failed, and the earliest time for the next
-// copying.
+// syncs is the state of Recorder.sync for queries of either events or totals: when it last copied the peers' records, which peers failed,
+// and the earliest time at which it may copy again.
 type syncs struct {
 	mu        sync.Mutex
 	startedAt time.Time

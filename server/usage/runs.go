@@ -35,7 +35,7 @@ func (r run) record(k kind, at time.Time) record {
 	return record{Kind: k, At: nanosOf(at), Data: e.b}
 }
 
-// runs returns the runs or the outages of all nodes, oldest first.
+// runs returns the stored runs of all nodes if k is kindRun, or their outages if k is kindOutage, oldest first.
 func (t tx) runs(k kind) (runs []run) {
 	for r := range t.records(wire.AppID{}, k, 0, math.MaxUint64) {
 		d := newDecoder(r.Data)
@@ -145,8 +145,8 @@ func silencesOf(gaps []run) []admin.Silence {
 	return silent
 }
 
-// covers reports whether the absence of records in a time range means zero. A node with the label must have recorded during a part of the
-// range, and no such node may have been silent for all of it. If the label is no property of nodes, all nodes count.
+// covers reports whether a series without records in a time range counts as zero, rather than as unknown. That needs a node that recorded
+// during a part of the range, and none that was silent for all of it. If by is a property of nodes, only the nodes with that label count.
 func (c coverage) covers(by, label string, from, to time.Time) bool {
 	matches := func(node source) bool { return node.label(by) == "" || node.label(by) == label }
 	recorded := func(u run) bool { return matches(u.source) && u.start.Before(to) && !u.end.Before(from) }

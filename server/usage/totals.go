@@ -30,8 +30,8 @@ var (
 	steps      = []step{minuteStep, hourStep, dayStep}
 )
 
-// slotOf returns the interval between the stored samples of a gauge: the step's own interval, but at most a minute. The series by backend
-// are too many for that, and always use the step's interval.
+// slotOf returns the interval between the stored samples of a gauge's series: s.slot, but at most a minute. Series that are labeled with
+// a backend are too many for a sample each minute, and always use s.slot.
 func (s step) slotOf(key seriesKey) time.Duration {
 	if key.by != "backend" {
 		return min(s.slot, time.Minute)

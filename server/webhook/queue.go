@@ -145,7 +145,7 @@ func (s *Sender) attempt(ctx context.Context, q *queue, m message, reported uint
 	return nil
 }
 
-// discard drops the current message and, if all is set, the rest of the queue. It returns the number of dropped events.
+// discard drops the batch of events that is being sent and, if all is set, the rest of the queue. It returns the number of dropped events.
 func (s *Sender) discard(q *queue, all bool) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// MaxHooks limits the webhooks of a cluster. They share the table's records with certificates and invites.
+	// MaxHooks limits the number of webhooks in a cluster, because they share the table's records with certificates and invites.
 	MaxHooks = 100
 
 	// These limit the number of queued events of all webhooks together, and of each one. Each webhook gets an equal share of
