@@ -102,7 +102,7 @@ func (c roomContent) Clients() map[clientKey]bool {
 	return clients
 }
 
-// sender implements commit.Message.Sender, which tells package commit whether a message's client uses UDP.
+// sender wraps a message's session as a commit.Message.Sender, so that package commit can ask whether the client uses UDP.
 type sender struct{ session *Session }
 
 func (s sender) UsesUDP() bool { return s.session.Info().Transport == "udp" }
@@ -157,7 +157,7 @@ func (b *Backend) storeHealth() Health {
 }
 
 // findRooms looks the given rooms up in the store on a new goroutine, and then calls answer to tell the node which of them the store has.
-// It gives no answer if the store fails. For an empty list, it only requests a check of the store's health, as the node means by that.
+// It gives no answer if the store fails. An empty list is the node's way to ask for a check of the store's health, and gets no answer.
 func (b *Backend) findRooms(ctx context.Context, rooms []tunnel.StoredRoom, answer func([]tunnel.StoredRoom)) {
 	if len(rooms) == 0 {
 		b.store.RequestCheck()

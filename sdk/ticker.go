@@ -23,7 +23,7 @@ func (t *ticker) begin(now time.Time) (elapsed, late time.Duration) {
 	return elapsed, now.Sub(t.due)
 }
 
-// planNext sets t.due to the next time on the ticks' grid, skipping missed ticks, and returns the time until then. It starts no timer.
+// planNext advances t.due by whole intervals to the first time after now, and returns the time until then. It starts no timer.
 func (t *ticker) planNext(now time.Time) time.Duration {
 	wait := t.interval - now.Sub(t.due)%t.interval
 	t.due = now.Add(wait)

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// traceShare limits a trace's cost: a room stops the optional announcements of its handlers' calls after 1/traceShare of its duration.
+	// traceShare limits a trace's cost: a room may spend 1/traceShare of the trace's duration on optional announcements of handler calls.
 	traceShare = 60
-	// minTraceCost is the minimum that an announcement is charged, which limits the number of announced calls in a trace.
+	// minTraceCost is the least time that announcing a handler call costs a trace's budget, which limits the number of announced calls.
 	minTraceCost = 500 * time.Microsecond
 	// firstMessageTime decides how many of each client's first reliable messages a traced room announces to the node at any cost: one for
 	// each firstMessageTime of the trace. A message that has crashed a backend is among them, however long the backlog of the room is,
@@ -105,9 +105,9 @@ func (t *roomTrace) begin(handler wire.Handler, from clientKey, index uint64) {
 	}
 }
 
-// weigh reports whether a handler's call must be announced to the node at any cost, as an alarm and each sender's first reliable messages
-// or posts must, which it counts. It also reports whether the trace has time left for an optional announcement. It ends a trace whose
-// time has passed.
+// weigh reports whether a handler's call is essential, and so must be announced to the node at any cost. That holds for an alarm, and for
+// each sender's first reliable messages or posts, which weigh counts. It also reports whether the trace's budget allows an optional
+// announcement. It ends a trace whose time has passed.
 func (t *roomTrace) weigh(handler wire.Handler, from clientKey, index uint64) (isEssential, isAffordable bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

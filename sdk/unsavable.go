@@ -80,8 +80,8 @@ func (u *unsavableSearch) start() {
 }
 
 // watches reports whether the room is searching for the event that makes Save fail, and the given event may be that one: any join, request
-// or post, or a message no later than its client's candidate. The room must then handle it through watch. The search ends after
-// unsavableSearchTime, and pauses while it has a suspect.
+// or post, or a message whose number is at most its client's entry in u.candidates. The room must then handle it through watch. The search
+// ends after unsavableSearchTime, and pauses while it has a suspect.
 func (u *unsavableSearch) watches(e *event) bool {
 	if !u.searches || u.cause != nil || u.life.age() >= unsavableSearchTime {
 		return false
@@ -135,8 +135,8 @@ func (u *unsavableSearch) checkContent(content []byte) error {
 	return nil
 }
 
-// saveFailed records the number of each client's last handled message when Save fails, or its earlier candidate if that is higher, because
-// no later message can be the cause. It does nothing at further failures in a row.
+// saveFailed runs when Save fails, and records the candidates for the reloaded room: the number of each client's last handled message, or
+// its earlier candidate if that is higher. No later message can be the cause. It does nothing at further failures in a row.
 func (u *unsavableSearch) saveFailed() {
 	if u.next != nil {
 		return

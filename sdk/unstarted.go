@@ -122,8 +122,8 @@ type lateStart struct {
 	note startNote // zero unless the room has failed elsewhere, and its start here has no result yet; guarded by room.mu
 }
 
-// begin stores the room and the note from its previous backend. If the backend runs a process for each room, begin also puts s into the
-// room's context for the agent. Call it after lifecycle.begin, and before anything else uses that context.
+// begin initializes the lateStart with its room and the note from the room's previous backend. If the backend runs a process for each room,
+// begin also puts the lateStart into the room's context for the agent. Call it after lifecycle.begin, before any other use of that context.
 func (s *lateStart) begin(r *Room, note startNote) {
 	s.room = r
 	s.note = note

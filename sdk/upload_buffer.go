@@ -11,7 +11,7 @@ import (
 // This file buffers the bytes of streamed request bodies that no handler has read yet, and limits their total memory in a backend.
 
 const (
-	// maxUploadMemory limits the buffers of a backend's uploads. It has space for about 500 windows of the initial size.
+	// maxUploadMemory limits the total bytes in the buffers of a backend's uploads. That fits about 500 initial flow control windows.
 	maxUploadMemory = 256 << 20
 	uploadBlockSize = wire.MaxFragment
 )
@@ -107,7 +107,7 @@ func (b *uploadBudget) enforce() {
 	}
 }
 
-// longestIdle returns the upload that has not been read for the longest time, or nil. It ignores the uploads that use no memory.
+// longestIdle returns the upload whose buffered bytes have waited longest for a read, or nil if all buffers are empty.
 func (b *uploadBudget) longestIdle() (longest *upload) {
 	var since time.Time
 	for key := range b.open.Range {

@@ -125,16 +125,16 @@ func (w *worker) prepare(next *event) {
 	w.awaitLease()
 }
 
-// beginTask tells the node, if the room is traced, that a function which no client has caused is about to run, and names it as a call of
-// Do. It reports whether the room is still active, and so may run the function.
+// beginTask tells the node, if the room is traced, that a function which no client has caused is about to run. The trace records it as the
+// handler wire.HandlerDo. beginTask reports whether the room is still active, and so may run the function.
 func (w *worker) beginTask() (active bool) {
 	w.trace.begin(wire.HandlerDo, clientKey{}, 0)
 	return w.inPhase(phaseActive)
 }
 
 // awaitLease blocks the room's worker until the backend has a lease or the room is leaving, and returns the room's phase. Meanwhile it
-// marks the room as stalled, sends pending acknowledgements and lets commits advance. Any wait may outlast the lease or the room, so a
-// call must separate each wait from the next handler.
+// marks the room as stalled, sends pending acknowledgements and lets commits advance. Any other wait of the worker may outlast the lease
+// or the room, so call awaitLease between such a wait and the next handler.
 func (w *worker) awaitLease() phase {
 	if !w.b.lease.Held() {
 		defer w.beginStall(&stallLease)()

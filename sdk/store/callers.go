@@ -21,8 +21,8 @@ func hasCallers(requests []Request) bool {
 	return slices.ContainsFunc(requests, func(r Request) bool { return r.Caller != [8]byte{} })
 }
 
-// callersSize returns the size of the pseudo-response that holds each stored request's Caller and Time: two bytes for the length of its
-// empty headers, and one row per request.
+// callersSize returns the size in bytes of the table of callers for the given number of requests. The table is stored as a response, so it
+// has two bytes for the length of its empty headers, and then one row per request.
 func callersSize(requests int) int { return 2 + requests*callerRowSize }
 
 func callersEntry(requests []Request) *Request {

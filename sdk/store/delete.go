@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// tombstoneContent is the content of the record that a deletion leaves. It distinguishes a deleted room from one without a commit.
+// tombstoneContent is the fixed text in the record that a deletion leaves. It distinguishes a deleted room from one without a commit.
 const tombstoneContent = "deleted"
 
 var errDeleted = errors.New("the room was deleted; open it again")

@@ -10,7 +10,7 @@ import (
 	"runtime"
 )
 
-// Dir is a [Bucket] in the existing directory with this path. The file system must support hard links. Its methods ignore
+// Dir is the path of an existing directory, used as a [Bucket]. The file system must support hard links. Its methods ignore
 // their contexts, because file operations cannot be canceled.
 type Dir string
 

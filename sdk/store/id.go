@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The file store/id holds the store's ID as 8 hexadecimal digits and a newline.
+// idFolder and idName locate the file store/id, which holds the store's ID as 8 hexadecimal digits and a newline.
 const idFolder, idName = "store", "id"
 
 // closedPrefix begins the text that 'trunkline store copy' puts in place of a store's ID to keep backends out. Check then fails with that
@@ -31,8 +31,8 @@ func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	return id, nil
 }
 
-// Checked marks a bucket that has passed [Check]. [Open] then omits its own test of the bucket, a second write to one file.
-// That write can take a second on Cloudflare R2.
+// Checked wraps a bucket to declare that it has passed [Check]. [Open] then omits its own test that the bucket never overwrites, which is
+// a second write to one file. That write can take a second on Cloudflare R2.
 type Checked struct{ Bucket }
 
 // A preparer is a Bucket with a Prepare method, which Check calls to set the bucket up before its first use.

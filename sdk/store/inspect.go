@@ -181,9 +181,9 @@ type storedRoom struct {
 	file   []byte
 }
 
-// readNewest returns the last commit in a room's folder and the name of the file with the room's name, or ErrNoRoom. Writers may create
-// and delete records meanwhile, so it repeats listing and reading until a record is confirmed, up to maxReadAttempts times.
-// docs/internals/design/store.md explains the rules.
+// readNewest returns the last commit in a room's folder and the name of the file with the room's name, or ErrNoRoom for an empty folder.
+// Writers may create and delete records meanwhile. So it accepts a record only if the next listing still ends with it, or a second read
+// finds the same epoch, and fails after maxReadAttempts listings. docs/internals/design/store.md explains the rules.
 func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedRoom, nameFile string, err error) {
 	var listed uint64 // the newest record of the previous listing
 	var read uint64   // the record that room comes from, or 0

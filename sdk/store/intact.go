@@ -10,8 +10,8 @@ import (
 // IntactEpoch returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the
 // bucket has no such room. It only reads.
 //
-// It also returns 0 if that backend has left only a single state record, because a commit leaves one in the empty directory below a mount
-// that has just been lost.
+// It also returns 0 if the only record of that epoch is one commit, without the record that [Open] writes. A commit leaves such a record
+// in the empty directory below a mount that has just been lost.
 func IntactEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch, error) {
 	folder := folderName(id)
 	room, _, err := readNewest(ctx, bucket, folder)

@@ -11,9 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// firstNameFile is the file that holds a room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no
-// fencing. A writer other than the room's first adds to the file's name the number of the record with which it opened the room, so that a
-// paused Delete cannot remove the name of a later room.
+// firstNameFile names the file in which a room's first writer stores the room's name in UTF-8. The room's ID follows from the name, so all
+// writers agree and need no fencing. A later writer uses the file name-NUMBER, with the number of the record that its Open has written, so
+// that a paused Delete cannot remove the name of a later room.
 const firstNameFile = "name"
 
 func isNameFile(file string) bool {
@@ -40,8 +40,8 @@ func readName(ctx context.Context, bucket Bucket, folder, file string) (string, 
 	return string(data), err
 }
 
-// createName validates the room's name and writes it to a file in the room's folder, unless it is empty or the room has one already. A
-// stored name that is only the room's ID is replaced by another name, whose file sorts later.
+// createName validates the room's name and writes it to a file in the room's folder, unless name is empty or the room has one already. A
+// stored name that is only the room's ID does not count: the new name replaces it, because its file sorts later.
 func (w *Writer) createName(ctx context.Context, name string) error {
 	isNamed := w.name != "" && folderPrefix+w.name != w.folder
 	if isNamed || name == w.name || name == "" {

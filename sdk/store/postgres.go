@@ -15,13 +15,13 @@ import (
 	"unicode/utf8"
 )
 
-// Postgres is a [Bucket] in a table of PostgreSQL, which sdk/js/backend/store/postgres.js shares. The program brings the driver, such
-// as github.com/jackc/pgx/v5/stdlib.
+// Postgres is a [Bucket] that keeps each file in a row of a PostgreSQL table, as sdk/js/backend/store/postgres.js does. The program brings
+// the driver, such as github.com/jackc/pgx/v5/stdlib.
 //
 // Calls that wait for a connection share one statement, so many rooms need only a small pool.
 //
-// If their context has no deadline, the methods wait for a connection in order, until no statement has succeeded for 10 seconds, and a
-// statement then has 10 seconds. They close a connection to a server that is read-only, such as a former primary, and try another one.
+// If their context has no deadline, the methods queue for a connection, and give up once no statement has succeeded for 10 seconds. Their
+// own statement then has 10 seconds. They close a connection to a server that is read-only, such as a former primary, and try another one.
 // Only [ListRooms] and [ReadRoom] accept the answers of such a server.
 type Postgres struct {
 	// DB connects to the primary server. Unless SetMaxOpenConns has given it a limit, its buckets run 10 statements at a time.
@@ -36,10 +36,10 @@ const (
 	defaultTable      = "trunkline_files"
 	defaultStatements = 10
 	maxPrefix         = 1024
-	// maxSerializationFailures limits the repeats of a statement under the isolation levels above READ COMMITTED.
+	// maxSerializationFailures limits the retries of a statement that fails to serialize, as it can at isolation above READ COMMITTED.
 	maxSerializationFailures = 100
-	// silentAfter is the wait after which a pool's idle connections are closed as dead, if a statement then fails because its context has
-	// ended. It is below the time after which a backend gives up a check of its store.
+	// If a statement has run for at least silentAfter when its context ends, the pool's idle connections are closed as dead. This time is
+	// below the one after which a backend gives up a check of its store.
 	silentAfter = 5 * time.Second
 	// discardTimeout limits discardIdle's wait for each idle connection, because a driver may ping a connection before it hands it out.
 	discardTimeout = 10 * time.Millisecond

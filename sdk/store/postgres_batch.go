@@ -18,7 +18,7 @@ const (
 	maxBatchBytes = 1 << 20
 	// maxSharedFile is the size above which a new file gets a statement of its own, so that small rooms do not wait for its upload.
 	maxSharedFile = 128 << 10
-	// batchParts is the most smaller batches into which a batch of calls is split for a retry, after the server has refused it.
+	// batchParts is the maximum number of smaller batches into which a batch of calls is split for a retry, after the server has refused it.
 	batchParts = 10
 )
 

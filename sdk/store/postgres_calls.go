@@ -75,8 +75,8 @@ type answer struct {
 	err      error
 }
 
-// execute runs calls in one SQL statement, and sorts the result's rows into one answer for each call, in the calls' order. Either all the
-// calls must write, each to another file, or none.
+// execute runs calls in one SQL statement, and sorts the result's rows into one answer for each call, in the calls' order. The calls must
+// either all be reads and listings, or all be creates and deletes of different files.
 func (p Postgres) execute(ctx context.Context, calls []call) ([]answer, error) {
 	run := p.lookUp
 	if calls[0].writes() {

@@ -63,7 +63,7 @@ func (q *statementQueue) enter(ctx context.Context) error {
 	}
 }
 
-// awaitStandstill blocks for at least defaultDeadline, and then until the last successful statement is that old. It returns if ctx ends.
+// awaitStandstill blocks until no statement has succeeded during the last defaultDeadline of its wait, or until ctx ends.
 func (q *statementQueue) awaitStandstill(ctx context.Context) {
 	for left := defaultDeadline; left > 0; {
 		select {

@@ -13,9 +13,9 @@ import (
 
 // Outbox has a room's unsent posts, its name, and the counter of its newest post. The zero value is that of a room that has never posted.
 type Outbox struct {
-	// LastCounter is the counter of the room's newest post, even if that was sent.
+	// LastCounter is the Counter in the [wire.PostNumber] of the room's newest post, even if that post has left the outbox.
 	LastCounter uint64
-	// Name is the room's name, which a deletion removes from everywhere else. It is empty without Posts.
+	// Name is the sending room's name, kept here because a deletion removes it from everywhere else. It is empty without Posts.
 	Name string
 	// Posts are the posts that their targets have yet to confirm, in the order of their numbers.
 	Posts []Post

@@ -18,13 +18,14 @@ import (
 type State struct {
 	// Content is the application's data.
 	Content []byte
-	// Handled has the last message of each client that Content includes.
+	// Handled identifies, for each client, the last message whose effects Content includes.
 	Handled []Message
 	// Failed lists messages that made a handler panic.
 	Failed []Message
 	// Name is the room's name, or empty if it is unknown. The room keeps the first name that was committed.
 	Name string
-	// Requests lists the keyed requests that Content includes, oldest first. SDKs of version 0.2.0 cannot open such a state.
+	// Requests lists the requests with an Idempotency-Key whose effects Content includes, oldest first. SDKs of version 0.2.0 cannot open a
+	// state that has some.
 	Requests []Request
 	// Alarm is the room's alarm. SDKs of version 0.2.0 cannot open a state that has one.
 	Alarm Alarm
@@ -34,11 +35,11 @@ type State struct {
 	Kind string
 	// Outbox has the posts that the room has made along with Content, and that are still to be sent.
 	Outbox Outbox
-	// Senders has the last post of each other room that Content includes.
+	// Senders identifies, for each room that has posted to this one, the last post whose effects Content includes.
 	Senders Senders
 }
 
-// Message identifies one message of a client.
+// Message identifies one message of a client, by the user's ID, the client's ID and the message's sequence number.
 type Message struct {
 	User   string
 	Client wire.ClientID
@@ -50,7 +51,7 @@ const (
 	magicSections = "TRS2"
 	kindSeal      = 1
 	kindState     = 2
-	// headerSize is the size of a record's header: the magic, the kind, the epoch and the base.
+	// headerSize is the size of a record's header: the magic, the record's kind, the epoch, and the number of the previous state record.
 	headerSize = 4 + 1 + 8 + 8
 	// messageSize is the encoded size of a Message without its user ID: the client ID, the number and the user ID's length.
 	messageSize = 16 + 8 + 2

@@ -24,8 +24,8 @@ type S3 struct {
 	URL string
 	// Prefix is an optional folder within the bucket, such as "chess".
 	Prefix string
-	// Region is the bucket's region. The default is the region in a URL of Amazon S3. Next come the variables AWS_REGION and
-	// AWS_DEFAULT_REGION, unless AccessKey is set, and then "us-east-1".
+	// Region is the bucket's region. If it is empty, the first of these applies: the region in a URL of Amazon S3, the environment variables
+	// AWS_REGION and AWS_DEFAULT_REGION (only without AccessKey), and "us-east-1".
 	Region string
 	// AccessKey and SecretKey are fixed credentials. The default is the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
 	// AWS_SESSION_TOKEN.

@@ -87,7 +87,7 @@ func (c *Credentials) lastFor(d time.Duration) bool {
 	return c != nil && (c.Expires.IsZero() || time.Until(c.Expires) > d)
 }
 
-// trimmed returns the credentials without a leading byte order mark or surrounding white space in their keys and token, as files add.
+// trimmed returns the credentials with their keys and token stripped of a byte order mark and surrounding white space, which files add.
 func (c Credentials) trimmed() Credentials {
 	trim := func(s string) string { return strings.TrimSpace(strings.TrimPrefix(s, "\uFEFF")) }
 	return Credentials{trim(c.AccessKey), wire.Secret(trim(string(c.SecretKey))), wire.Secret(trim(string(c.SessionToken))), c.Expires}

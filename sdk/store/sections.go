@@ -16,7 +16,7 @@ type Request struct {
 	// Response is the stored response: the 2-byte length of the header lines, those lines, and the body. It is empty if only the status
 	// is kept.
 	Response []byte
-	// Caller is a hash of the sender, and Time is in Unix seconds. Both are zero if an SDK of version 0.3.0 has listed the request.
+	// Caller is a hash of the sender, and Time is in Unix seconds. Both are zero if an SDK of version 0.3.0 has stored the request.
 	Caller [8]byte
 	Time   uint32
 }

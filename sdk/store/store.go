@@ -262,7 +262,8 @@ func (w *Writer) expectFile(ctx context.Context, name string, want []byte) error
 	return err
 }
 
-// listFolder returns the numbers of the records in a room's folder in ascending order, and the newest file with the room's name, or "".
+// listFolder returns the numbers of the records in a room's folder in ascending order, and the name of the newest file that holds the
+// room's name, or "" if there is none.
 func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, nameFile string, err error) {
 	names, err := bucket.List(ctx, folder)
 	for _, name := range names {
