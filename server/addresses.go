@@ -66,8 +66,8 @@ func (s *Config) parseJoin() (invite *trust.Invite, addrs []string, err error) {
 	return invite, addrs, nil
 }
 
-// parseNetworks returns the IP prefixes for a list of CIDRs and the keywords "private", "all" and "none", which adds no prefix. It fails
-// for any other text, with an error that names flag.
+// parseNetworks returns the IP prefixes for a flag's list of CIDRs and keywords: "private" for the private ranges, "all" for every
+// address, and "none" for nothing. It fails for any other text, with an error that names the flag.
 func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, text := range list {
@@ -158,7 +158,7 @@ func machineAddrs() ([]netip.Addr, error) {
 	return out, nil
 }
 
-// dialableAddr replaces a wildcard host, such as 0.0.0.0, with the preferred local address.
+// dialableAddr returns address with a wildcard host, such as 0.0.0.0, replaced by the preferred one in local. It changes no other address.
 func dialableAddr(address string, local []netip.Addr) string {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil || !ap.Addr().IsUnspecified() || len(local) == 0 {
@@ -191,8 +191,8 @@ func preferredAddr(addrs []netip.Addr) netip.Addr {
 }
 
 // regionURL returns the client URL for the node's region. That is --public-url if it is set, with the region's name in front of its host
-// if the host is the --dns-zone itself. Otherwise the URL has the given port, and the host REGION.ZONE, or else the first --public-addr,
-// or else that of nodeAddr.
+// if the host is the --dns-zone itself. Otherwise the URL has the given port. Its host is then REGION.ZONE with --dns-zone, or else the
+// first --public-addr, or else the host of nodeAddr.
 func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 	if s.PublicURL != "" {
 		u, _ := url.Parse(s.PublicURL) // validated by Check

@@ -48,7 +48,7 @@ type Node struct {
 	History   *history.History
 	Locations *dns.Locations // nil without --geo-db
 	OwnNames  hosts.OwnNames
-	// DevApp is the app that 'trunkline dev' creates. The console names it on any node.
+	// DevApp is the ID of the app that 'trunkline dev' creates. If that app has no name, the console calls it "dev", on any node.
 	DevApp wire.AppID
 	Dev    *Dev // nil for a production node
 
@@ -67,7 +67,7 @@ type Dev struct {
 	Nodes int // in this process
 	// Mint signs a token of Node.DevApp with the app's key. Such a token outlasts a restart, unlike the keys of an in-memory node.
 	Mint func(auth.Identity) (string, error)
-	// RoomHosts is the wildcard under which links log a browser in to the rooms of Node.DevApp, or empty.
+	// RoomHosts is the wildcard host under which each room of Node.DevApp has its own host, where a login link works. It may be empty.
 	RoomHosts string
 	// Network is the simulated network in front of the clients.
 	Network DevNetwork
@@ -75,7 +75,7 @@ type Dev struct {
 	StopBackend, CutLink admin.Endpoint
 }
 
-// roomHostsOf returns the wildcard host under which the dev app's rooms have their own hosts. It returns "" for any other app.
+// roomHostsOf returns d.RoomHosts, the wildcard host of the dev app's rooms, if app is devApp. It returns "" for any other app, or a nil d.
 func (d *Dev) roomHostsOf(app, devApp wire.AppID) string {
 	if d == nil || app != devApp {
 		return ""

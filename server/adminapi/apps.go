@@ -41,7 +41,7 @@ type appHandler struct {
 	signShare    func(app, id string, expires time.Time) admin.Share
 }
 
-// IsListed reports whether an operator has created the app.
+// IsListed reports whether an operator has created the app with the given hexadecimal ID. It reports false for an invalid ID.
 func IsListed(table *placement.Table, app string) bool {
 	id, err := wire.ParseAppID(app)
 	return err == nil && table.IsListed(id)
@@ -94,7 +94,7 @@ func tableSettings(s admin.Settings) placement.AppSettings {
 	}
 }
 
-// compactJSON removes the whitespace that would count toward a limit of the table. It returns nil for an absent value.
+// compactJSON returns raw without whitespace, which would count toward a limit of the table. It returns nil if raw is empty or invalid.
 func compactJSON(raw json.RawMessage) json.RawMessage {
 	var text bytes.Buffer
 	if json.Compact(&text, raw) != nil {
@@ -127,8 +127,8 @@ func (h *appHandler) checkSettings(id wire.AppID, s admin.Settings) error {
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage, s.MaxBody), h.policy.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 
-// secretOrGenerated returns given, or a new secret if given is empty. generated is set only for a new secret, so that
-// responses never echo the operator's input.
+// secretOrGenerated returns the given secret, or a new one if given is empty. Its second result repeats a new secret and is otherwise
+// empty, so that responses never echo the operator's input.
 func secretOrGenerated(given string) (secret, generated string) {
 	if given == "" {
 		generated = string(wire.NewSecret())

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// ProfileNames maps each of the cluster's profiles to its name as a value of --profile: "one-region" or "multi-region".
+// ProfileNames lists the values of --profile, "one-region" and "multi-region", indexed by the profile's number in the table.
 var ProfileNames = []string{placement.OneRegion: "one-region", placement.MultiRegion: "multi-region"}
 
 // clusterHandler serves the admin endpoints for the cluster itself: the state and snapshots of Raft, the profile, the members, the secrets,

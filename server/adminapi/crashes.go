@@ -10,8 +10,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// describeCrashes returns the first handler call that is known to crash a room's backends, with the nodes' action against it and the end
-// of any refusal. It also returns another call that was merely running during a crash. Each is nil if the room has none.
+// describeCrashes converts a room's crash case to two API values. crash is the first handler call that is known to crash the room's
+// backends, with the nodes' action against it and, while they refuse it, when that ends. suspect is another call that was merely running
+// during a crash. Each is nil if the room has none.
 func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.RoomSuspect) {
 	now := time.Now()
 	if c.HasFatalCall() {

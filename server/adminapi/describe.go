@@ -93,7 +93,7 @@ func (h *describer) describeAlarm(app wire.AppID, id wire.RoomID) *admin.RoomAla
 	return describeReminder(reminder)
 }
 
-// describeWait says what a stalled room is waiting for. It returns nil unless this node knows of such a wait.
+// describeWait returns why a stalled room waits, as a reason, a text and this node's name. It is nil unless this node knows of a wait.
 func (h *describer) describeWait(app wire.AppID, id wire.RoomID) *admin.RoomWait {
 	reason, detail := h.router.Wait(app, id)
 	if reason == wire.NotWaiting {

@@ -121,8 +121,8 @@ func (h *hostHandler) checkFrameAncestors(route placement.Route) error {
 	return nil
 }
 
-// checkNoRoomFrames fails if the route rooms has a wildcard host that covers one of the frame ancestors of the route framed. That origin
-// would be a room's host, and no room's page may embed another room.
+// checkNoRoomFrames compares two routes. It fails if the first has a wildcard host that covers one of the second's frame ancestors, the
+// origins that may embed its pages. That origin would be a room's host, and no room's page may embed another room.
 func checkNoRoomFrames(rooms, framed placement.Route) error {
 	_, isWildcard := hostroute.CutWildcard(rooms.Host)
 	for _, origin := range hostroute.SpecOfRules(framed.Rules).FrameAncestors {

@@ -33,8 +33,8 @@ func (h *clusterHandler) clearLeaderRegion(r *http.Request) (any, error) {
 	return h.status(r)
 }
 
-// describeRegions returns the cluster's regions, each with its round trips to the others and the time that a new room would wait if it
-// had the Raft leader. It also returns the best region for the leader, or nothing at all if the cluster has only one region.
+// describeRegions returns the cluster's regions, and the best one for the Raft leader. Each has its round trips to the others, and the time
+// that a new room would wait if the leader were in that region. Both results are empty if the cluster has only one region.
 func describeRegions(n *cluster.Node) (regions []admin.Region, best string) {
 	costs, best := cluster.LeaderRegionOf(n).Costs()
 	if len(costs) < 2 {

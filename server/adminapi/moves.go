@@ -57,7 +57,7 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState, Trial: req.Trial}
 	q.App, q.ID = f.App, id
 	err = h.moves.Move(r.Context(), from.ID, q)
-	// If the operator has named no target, try each other backend once, for as long as the chosen one has another store or is silent.
+	// If the operator has named no target, and the chosen one has another store or is silent, try the other backends in turn, once each.
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
 		if to, _ = h.moves.ChooseTarget(from, id, row, tried...); to.ID == 0 {
 			break

@@ -24,7 +24,7 @@ var methodLive = rpc.Method[liveRequest, liveReport]{Name: "live", Bulk: true}
 // maxScannedRows is the most rows of the table that the console's overview scans, once a second, to list rooms without sessions.
 const maxScannedRows = 5000
 
-// overview collects the nodes, links, backends, rooms and traffic counters of the whole cluster for the console's live stream.
+// An overview collects the nodes, links, backends, rooms and traffic counters of the whole cluster for the console's live stream.
 type overview struct {
 	describer
 	processes  *processes.Registry
@@ -33,8 +33,8 @@ type overview struct {
 	localNodes int            // the number of nodes in this process
 }
 
-// liveRequest asks a node for its part of the console's overview. It selects an app or all apps, names the backends and rooms to report
-// on, and may ask for totals only.
+// A liveRequest is the RPC request for a node's part of the console's overview. It selects an app or all apps, names the backends and rooms
+// to report on, and may ask for totals only.
 type liveRequest struct {
 	App        *wire.AppID      `json:"app"`      // nil for all apps
 	Backends   []wire.BackendID `json:"backends"` // the backends to report on

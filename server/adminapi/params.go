@@ -184,9 +184,9 @@ func (h *roomHandler) withRoom(endpoint func(*http.Request, sessionFilter) (any,
 	}
 }
 
-// findRoomWithHistory returns a filter for the room that a request names. If ?app= or the cluster has just one app, it selects that app
-// without looking for the room. Otherwise it selects the only app that has the room in the table or in this node's history, and fails if
-// there is none or several.
+// findRoomWithHistory returns a filter for the room that a request names. If ?app= names an app, or the cluster has only one, it selects
+// that app without looking for the room. Otherwise it selects the only app that has the room in the table or in this node's history, and
+// fails if there is none or several.
 func (h *roomHandler) findRoomWithHistory(r *http.Request) (sessionFilter, error) {
 	f, filterErr := h.parseSessionFilter(r)
 	apps, appErr := selectedApps(r, h.cluster.Table())

@@ -88,9 +88,9 @@ func (h *roomHandler) explainPlace(r placement.Room, e *admin.RoomExplanation, r
 	return place
 }
 
-// explainNextPlace predicts the region in which a room without a backend would wake, by making the same choice as the leader. It stores
-// that region in place, and appends a sentence that explains it. It stores none if the room has ended, no backend can take it, or the
-// wanted region is unknown.
+// explainNextPlace predicts the region in which a room without a backend would wake, by making the same choice as the leader. It sets
+// place.Region to that region, and appends an explanation to place.Text. The region stays empty if the room has ended, no backend can
+// take it, or the wanted region is unknown.
 func (h *roomHandler) explainNextPlace(r placement.Room, place *admin.RoomPlace) {
 	table := h.cluster.Table()
 	loads := h.cluster.Loads

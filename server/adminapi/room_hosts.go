@@ -16,8 +16,8 @@ type roomHosts struct {
 	routes    []placement.Route // of all apps
 }
 
-// roomHostsOf returns the roomHosts of an app: devWildcard unless it is empty, and the app's wildcard hosts among the routes, except those
-// where the app's server does the login.
+// roomHostsOf returns the roomHosts of an app. Its wildcards are devWildcard, unless that is empty, and the hosts of the app's wildcard
+// routes, except those where the app's server does the login.
 func roomHostsOf(routes []placement.Route, app wire.AppID, devWildcard string) roomHosts {
 	h := roomHosts{routes: routes}
 	if devWildcard != "" {
@@ -33,7 +33,8 @@ func roomHostsOf(routes []placement.Route, app wire.AppID, devWildcard string) r
 
 func (h roomHosts) exist() bool { return len(h.wildcards) > 0 }
 
-// hostOf returns a room's own host, at which a token logs a browser in: the first LABEL.DOMAIN of the room without its own route, or "".
+// hostOf returns a room's own host, at which a token logs a browser in. It tries each DNS label that stands for the room under each of the
+// app's wildcards, and returns the first such host that no route names exactly. It returns "" if there is none.
 func (h roomHosts) hostOf(app wire.AppID, name string) string {
 	room, err := wire.RoomOf(app, name)
 	if err != nil {
@@ -48,7 +49,7 @@ func (h roomHosts) hostOf(app wire.AppID, name string) string {
 	return ""
 }
 
-// hostWith returns label.DOMAIN for the first of the app's wildcards at which that host has no route of its own, or "".
+// hostWith puts label in place of the * in each of the app's wildcards, and returns the first such host that no route names exactly, or "".
 func (h roomHosts) hostWith(label string) string {
 	for _, wildcard := range h.wildcards {
 		domain, _ := hostroute.CutWildcard(wildcard)

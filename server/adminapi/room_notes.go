@@ -87,8 +87,8 @@ func (h *describer) describeFault(app wire.AppID, id wire.RoomID) *admin.RoomFai
 	return &admin.RoomFailure{Step: step, Time: fault.At.UTC()}
 }
 
-// addTo merges the note into r. It sets the name if r has none, the failure if r has none or an earlier one, and the wait if r has none or
-// the note comes from the room's owner node.
+// addTo merges a node's note into the API's description of the room. It sets the name if the room has none, the failure if it has none or
+// an earlier one, and the wait if it has none or the note comes from the room's owner node.
 func (n roomNote) addTo(r *admin.Room) {
 	r.Name = cmp.Or(r.Name, n.Name)
 	if n.Failing != nil && (r.Failing == nil || r.Failing.Time.Before(n.Failing.Time)) {

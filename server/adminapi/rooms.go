@@ -168,7 +168,7 @@ func (h *roomHandler) findRoom(r *http.Request) (any, error) {
 // maxCountedBackends limits the number of backends in a sessionsRequest, so that the request fits in one RPC.
 const maxCountedBackends = 40_000
 
-// sessionsRequest asks a node to count its local sessions for the given rooms and backends.
+// A sessionsRequest is the RPC request that asks a node to count its local sessions in each of the listed rooms and backends.
 type sessionsRequest struct {
 	Rooms    map[string][]string `json:"rooms"` // room IDs by app ID
 	Backends []wire.BackendID    `json:"backends"`

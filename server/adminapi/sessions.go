@@ -47,7 +47,7 @@ func (h *roomHandler) listLocalSessions(_ context.Context, f sessionFilter) part
 	return truncateForRPC(list, f.Limit, oldestSessionFirst)
 }
 
-// localSessions returns the router's sessions in a room, or in all rooms of the app if room is empty.
+// localSessions returns this node's sessions in the room with the given name or ID, or in all rooms of the app if room is empty.
 func localSessions(router *edge.Router, app wire.AppID, room string) (sessions []entrance.SessionInfo) {
 	if room != "" {
 		return router.ListSessions(app, roomID(app, room))
@@ -88,7 +88,7 @@ func (h *roomHandler) listLocalDisconnects(_ context.Context, f sessionFilter) p
 	return truncateForRPC(list, f.Limit, newestDisconnectFirst)
 }
 
-// closeRequest asks a node to close one session of a room, or all of the room's sessions.
+// A closeRequest is the RPC request that asks a node to close one or all sessions of a room, or to stop the room's process.
 type closeRequest struct {
 	App       wire.AppID
 	Room      wire.RoomID

@@ -56,8 +56,8 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 	return admin.Created{Result: out}, nil
 }
 
-// checkTokenRoom validates the room to which a token is limited. It refuses such a limit while the cluster may have an older node,
-// which would accept the token for all rooms.
+// checkTokenRoom validates the name or ID of the room to which a token is limited. It accepts "", which means all rooms. It refuses any
+// other room while the cluster may have an older node, which would accept the token for all rooms.
 func checkTokenRoom(table *placement.Table, app wire.AppID, room string) error {
 	if room == "" {
 		return nil

@@ -104,8 +104,8 @@ func (h *appHandler) getWebhook(r *http.Request, id wire.AppID) (any, error) {
 	return h.describeWebhook(r.Context(), id.String(), hook), nil
 }
 
-// describeWebhook returns the API's view of an app's webhook: its origin, its kinds of events, and the delivery counts for which it asks
-// each node. As a side effect, every responding node applies the current webhook.
+// describeWebhook returns the API's view of an app's webhook: the origin of its URL, its kinds of events, and the delivery counts for which
+// it asks each node. As a side effect, every responding node first reloads the webhooks from the table.
 func (h *appHandler) describeWebhook(ctx context.Context, app string, hook webhook.Hook) admin.Webhook {
 	out := admin.Webhook{App: app, Origin: hook.Origin(), Kinds: emptyIfNil(hook.Kinds)}
 	out.Nodes, out.Unresponsive = askAll(ctx, h.cluster.Nodes(), methodWebhookCounts, webhookQuery{app, h.cluster.Table().Index()})

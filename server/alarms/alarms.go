@@ -26,7 +26,7 @@ import (
 
 const (
 	leaderCheckInterval = 250 * time.Millisecond
-	// warningInterval is how often the log repeats one reason why an app's rooms fail to wake.
+	// warningInterval is the least time between two warnings that an app's rooms fail to wake for the same reason.
 	warningInterval = time.Hour
 )
 
@@ -164,8 +164,8 @@ func (w *Waker) forgetAll() {
 	clear(w.apps)
 }
 
-// AddDemand adds to each app's demand in all, which is the router's signal for autoscalers, the number of its due rooms that wait for a
-// backend that can take them. It changes all, and returns it.
+// AddDemand adds each app's number of due rooms that wait for a suitable backend to the given map, which holds the router's demand per app
+// for autoscalers. It changes that map in place, and returns it.
 func (w *Waker) AddDemand(all map[wire.AppID]edge.Demand) map[wire.AppID]edge.Demand {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -178,7 +178,7 @@ func (w *Waker) AddDemand(all map[wire.AppID]edge.Demand) map[wire.AppID]edge.De
 	return all
 }
 
-// Overdue names a room whose alarm is due but that has failed to load or waits for a backend, and gives the reason.
+// An Overdue is a record of one room whose alarm is due, but that has failed to load or waits for a backend. It includes the reason.
 type Overdue struct {
 	App    wire.AppID
 	Room   wire.RoomID

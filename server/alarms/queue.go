@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// headStart is how long before its time a room is woken, so that it is loaded when its alarm is due.
+	// headStart is how long before its alarm a room is woken, so that it is loaded when the alarm is due.
 	headStart = time.Second
 	// maxWakes is the most concurrent wakes of one app's rooms. It leaves half of the router's concurrent placements to players.
 	maxWakes = 32
@@ -25,7 +25,7 @@ const (
 	wakeTimeout = time.Minute
 	// maxSleep is the longest sleep of a queue, so a jump of the wall clock delays a wake by at most this long.
 	maxSleep = 10 * time.Second
-	// quietAttempts is the number of wakes that may fail without a warning. A wake normally fails if it races with a release or a
+	// quietAttempts is how many wakes of one room may fail without a warning. A failure is normal if the wake races with a release or a
 	// crash.
 	quietAttempts = 2
 )
@@ -55,8 +55,8 @@ func newQueue(ctx context.Context, w *Waker, app wire.AppID) *queue {
 	return q
 }
 
-// update runs change with Waker.mu held, and then starts to load the app's rooms that are due. It does nothing if the leadership has ended
-// or the queue was dropped.
+// update calls the function change with Waker.mu held, and then starts to load the app's rooms that are due. It does nothing if the
+// leadership has ended or the queue was dropped.
 func (q *queue) update(change func()) {
 	q.waker.mu.Lock()
 	defer q.waker.mu.Unlock()

@@ -74,8 +74,9 @@ func (r *room) isOverdue(now time.Time) bool {
 	return (r.isParked || r.failure != 0) && r.isAlarmDue(now)
 }
 
-// hasRested reports whether the reminder shows that the room was unloaded again since its last wake: it is not due at once, and its times
-// have changed or still lie ahead. Times ahead do not count after an early wake that has failed. The caller then resets the room's backoff.
+// hasRested reports whether the reminder shows that the room was unloaded again since its last wake, so that its backoff can be reset. The
+// reminder must not be due at once, and its times must have changed or still lie ahead. Unchanged times do not count if a wake before
+// those times has failed.
 func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
 	switch {
 	case reminder.Held():
@@ -87,8 +88,9 @@ func (r *room) hasRested(reminder placement.Reminder, now time.Time) bool {
 	return reminder.At > now.Add(headStart).UnixMilli() && !hasFailedEarly
 }
 
-// plan returns when to load the room for its alarm and for a retry, and each time may be never. It postpones the times to the end of the
-// backoff after the last load, or to the next recheck if the room is loaded. The due alarm of a room that fails to load becomes a retry.
+// plan returns when to load the room for its alarm and for a retry. Either time may be the constant never. It postpones them to the end of
+// the backoff after the last load, or to the next recheck if the room is loaded. The due alarm of a room that fails to load becomes a
+// retry.
 func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	alarmAt, retryAt = r.dueTimes(row, now)
 	if r.epoch != 0 {
@@ -106,9 +108,9 @@ func (r *room) plan(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	return alarmAt, postpone(retryAt, r.notBefore)
 }
 
-// dueTimes returns when the room must be loaded for its alarm and for a retry, without any backoff. Each time may be never. Usually they
-// are headStart before the alarm, and the retry's time or, after a change of the backends, now. A reminder that is due at once makes one
-// of them due now, and a room that is still being created is left for recheckAfter.
+// dueTimes returns when the room must be loaded for its alarm and for a retry, without any backoff. Either time may be the constant never.
+// Usually the first is headStart before the alarm. The second is the retry's time, or now after a change of the backends. A reminder that
+// is due at once makes one of them due now, and a room that is still being created waits for recheckAfter.
 func (r *room) dueTimes(row placement.Row, now time.Time) (alarmAt, retryAt int64) {
 	switch {
 	case row.Pending && isPlaced(row): // if the creation fails, a waiting wake would load what the backend is about to delete
@@ -134,7 +136,7 @@ func (r *room) dueTimes(row placement.Row, now time.Time) (alarmAt, retryAt int6
 	return alarmAt, retryAt
 }
 
-// postpone returns the later of at and notBefore. If at is never, so is the result.
+// postpone returns the later of the times at and notBefore, except that it leaves the constant never unchanged.
 func postpone(at, notBefore int64) int64 {
 	if at == never {
 		return never

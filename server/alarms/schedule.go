@@ -2,7 +2,7 @@ package alarms
 
 import "container/heap"
 
-// never stands in place of the time at which to load a room, and means that no such load is needed.
+// never is the special value of a time at which to load a room. It means that no such load is needed.
 const never = -1
 
 // entry is a room's element in one heap of rooms to load: the time at which to load it, and its position while it is in the heap.
@@ -16,7 +16,8 @@ type entry struct {
 // schedule is a heap of rooms, ordered by the time at which each must be loaded.
 type schedule []*entry
 
-// put schedules an entry for the time at, even if the entry is already scheduled. If at is never, put removes the entry.
+// put adds an entry to the heap for the given time, or moves it there if it is already scheduled. If that time is the constant never, put
+// removes the entry instead.
 func (s *schedule) put(e *entry, at int64) {
 	if e.isScheduled {
 		heap.Remove(s, e.index)
@@ -27,7 +28,7 @@ func (s *schedule) put(e *entry, at int64) {
 	}
 }
 
-// firstDue returns the room that has been due for the longest time, or nil.
+// firstDue returns the room that has been due for the longest time, or nil if none is due. It leaves the room in the schedule.
 func (s schedule) firstDue(now int64) *room {
 	if len(s) == 0 || s[0].at > now {
 		return nil

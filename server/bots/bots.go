@@ -148,7 +148,7 @@ func (b backend) serveUntilStopped(ctx context.Context, cfg sdk.BackendConfig) (
 	}
 }
 
-// saveNothing is the Save handler of the bots' rooms. It returns no content, because they have no state, and lets a room move on command.
+// saveNothing is the Save handler of the bots' rooms, which have no state to return. Without a Save, an operator could not move them.
 func saveNothing(*sdk.Room) ([]byte, error) { return nil, nil }
 
 func runPlayer(ctx context.Context, index int, nodes []Node) error {

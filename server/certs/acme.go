@@ -35,9 +35,9 @@ type ACMEConfig struct {
 	Email   string
 	Domains []string // lowercase names, each with its own certificate
 	Server  string   // URL of the ACME directory
-	// Hosts returns the names of apps, which change while the node runs. Only wildcards among them may be in Domains or in Zone.
-	// The result maps each name to a version, never 0. A name with a new version is ordered without a pause if it lacks a certificate.
-	// Hosts may be nil.
+	// Hosts returns the host names of the apps' routes, which change while the node runs. Only wildcards among them may be in Domains or in
+	// Zone. The result maps each name to a version, never 0. If a name without a certificate gets a new version, its order restarts at
+	// once. Hosts may be nil.
 	Hosts func() map[string]uint64
 	// Zone is the DNS zone that the nodes serve, if any. Domains in the zone use DNS-01 challenges, the only kind that can
 	// validate a wildcard. A wildcard outside the zone needs a CNAME record that leads to ChallengeName(Zone).
@@ -62,7 +62,7 @@ type ACME struct {
 	failures failedOrders
 }
 
-// certmagicState holds the certmagic objects that Run creates.
+// certmagicState holds what Run creates of the ACME library certmagic: the certificate cache, the issuer and two configurations.
 type certmagicState struct {
 	cache      *certmagic.Cache
 	config     *certmagic.Config
@@ -335,7 +335,7 @@ func (a *ACME) challengeConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) 
 	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{challengeALPN}, GetCertificate: r.config.GetCertificate}, nil
 }
 
-// serveChallenge reports whether req was an HTTP-01 challenge, which it has then answered.
+// serveChallenge answers req if it is an HTTP-01 challenge, and reports whether it did. Otherwise it writes no response.
 func (a *ACME) serveChallenge(w http.ResponseWriter, req *http.Request) bool {
 	r := a.state.Load()
 	return r != nil && r.issuer.HandleHTTPChallenge(w, req)

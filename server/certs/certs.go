@@ -145,7 +145,7 @@ func LoadFiles(certFiles, keyFiles []string, log *slog.Logger) (Files, error) {
 }
 
 // GetCertificate returns the first certificate that matches the client's requested server name and algorithms. If none
-// matches, it returns the first certificate in f.
+// matches, it falls back to the first one in the list.
 func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	for _, r := range f {
 		if pair := r.pair.Load(); hello.SupportsCertificate(pair) == nil {

@@ -40,7 +40,7 @@ const (
 type DevCA struct {
 	// File is the path of the CA certificate in PEM format.
 	File string
-	// HasRoomHosts gives each name under .localhost a certificate of its own, because clients such as curl reject a wildcard
+	// HasRoomHosts, if true, gives each name under .localhost a certificate of its own, because clients such as curl reject a wildcard
 	// directly below a top-level domain. It must be set before the first handshake.
 	HasRoomHosts bool
 
@@ -106,8 +106,8 @@ func lockCA(path string) (*os.File, error) {
 	}
 }
 
-// load reads the stored CA into d. It returns false if the CA is missing, invalid or about to expire, or if other users can
-// read its key.
+// load reads the CA's stored certificate and key into the DevCA, and reports whether it did. It fails if the CA is missing, invalid or
+// expires within minCAValidity, or if other users can read its key.
 func (d *DevCA) load(keyFile string) bool {
 	f, err := osfile.OpenPrivate(keyFile, os.O_RDONLY)
 	if err != nil {

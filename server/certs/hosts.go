@@ -74,8 +74,8 @@ func (h *hostOrders) start(ctx context.Context, host string, version uint64) hos
 	return order
 }
 
-// forget drops a host's certificate from the cache, which ends its renewal, clears its failed order, and deletes its records from the
-// table. It keeps the records while the host still has a route. It reports false if it must be tried again.
+// forget drops a host's certificate from the cache, which ends its renewal. It also clears the host's failed order, and deletes the stored
+// certificate from the table unless the host still has a route. It reports false if it must be tried again.
 func (h *hostOrders) forget(ctx context.Context, host string) bool {
 	h.acme.failures.forget(host)
 	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
@@ -99,7 +99,7 @@ func (h *hostOrders) stop() {
 	}
 }
 
-// CanOrder reports whether ACME can issue a certificate for a host. It can for all but a wildcard, which needs the nodes' own DNS zone.
+// CanOrder reports whether ACME can issue a certificate for a host. It is false only for a wildcard if the nodes serve no DNS zone.
 func (a *ACME) CanOrder(host string) bool { return !isWildcard(host) || a.cfg.Zone != "" }
 
 func isWildcard(name string) bool { return strings.HasPrefix(name, "*.") }

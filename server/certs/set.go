@@ -25,8 +25,8 @@ type Set struct {
 	tickets Tickets
 }
 
-// NewSet returns a node's certificates from source, which is files or the dev CA, and from ACME, with their shared TLS configuration. Both
-// may be nil. Call it before [ACME.Run].
+// NewSet combines the certificates of source, which is [Files] or a [DevCA], and of acme into a Set with one TLS configuration. Either
+// argument, or both, may be nil. Call it before [ACME.Run].
 func NewSet(source Source, acme *ACME) *Set {
 	s := &Set{ACME: acme}
 	s.Files, _ = source.(Files)
@@ -84,7 +84,7 @@ func (s *Set) DevHash() (string, error) {
 // TicketSource supplies the session ticket keys of a cluster.
 type TicketSource interface {
 	TicketKeys() [][32]byte
-	// Changed returns a channel that is closed at the next change of the keys.
+	// Changed returns a channel that is closed when the session ticket keys next change.
 	Changed() <-chan struct{}
 }
 

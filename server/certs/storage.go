@@ -13,7 +13,7 @@ import (
 
 // Table is the cluster's store of encrypted records and locks. A lock is released when its holder's lease expires.
 type Table interface {
-	// Record returns this node's copy of a record.
+	// Record returns this node's copy of the named record, which may be stale, and reports whether it exists.
 	Record(name string) (data []byte, ok bool)
 	// Records returns the names of the records at or below root.
 	Records(root string) []string

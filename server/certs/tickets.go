@@ -6,7 +6,7 @@ import "crypto/tls"
 // tickets.
 type Tickets struct{ keys tls.Config }
 
-// SetKeys replaces the keys. The first key encrypts new tickets, and all keys can decrypt.
+// SetKeys replaces the session ticket keys. The first key encrypts new tickets, and all keys can decrypt.
 func (t *Tickets) SetKeys(keys [][32]byte) { t.keys.SetSessionTicketKeys(keys) }
 
 // Configure makes c use t's keys for session tickets. Later calls to [Tickets.SetKeys] apply to c and its clones.
