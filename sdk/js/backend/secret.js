@@ -58,7 +58,7 @@ export const attachedReadings = new Map();
  * cleaned reading comes last, so an app that exists under an uncleaned one stays in use.
  */
 export class SecretSearch {
-  /** The readings that are left to try. The likeliest is the last one, and the only one that may create an app. */
+  /** The readings that are left to try, in order. The cleaned one is the last, and the only one that may create an app. */
   #left;
   #text;
   #mustWarn;
@@ -75,7 +75,7 @@ export class SecretSearch {
     return this.#left[0];
   }
 
-  /** Whether the node should accept the current reading only for an app that exists. */
+  /** Whether the node must not create an app for the current reading. That is so while further readings are left to try. */
   get existingApp() {
     return this.#left.length > 1;
   }

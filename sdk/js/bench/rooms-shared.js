@@ -3,5 +3,5 @@
 export const UNITS = 1000;
 export const VIEWERS = Array.from({ length: 8 }, (_, i) => `player${i}`);
 
-/** Imports a package of this folder's package.json. tsc does not follow it, and so runs without them. @param {string} name */
+/** Imports a dependency of this folder. tsc cannot follow such an import, so it needs none of them installed. @param {string} name */
 export const importPeer = (name) => import(name);

@@ -30,7 +30,7 @@ class Session {
   #state;
   /** @type {Room | undefined} */
   #room;
-  /** Tells React of a new state. @type {(() => void) | undefined} */
+  /** React's callback for a change of state, or undefined while React is not subscribed. @type {(() => void) | undefined} */
   #notify;
   /** Up to MAX_EARLY messages sent before React subscribed, as by a child's effect. @type {(string | ArrayBufferView)[]} */
   #early = [];

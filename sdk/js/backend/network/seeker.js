@@ -22,7 +22,7 @@ const PROBE_DELAY_MS = 100;
 const PAUSE_MS = 7000;
 /** The time between two warnings that requests keep the backend at a far node. */
 const POSTPONED_LOG_INTERVAL_MS = 600_000;
-/** The number of bytes in a node's answer to a probe, up to the frame's type. */
+/** The number of bytes at the start of a node's answer to a probe: the hello, the frame's length and the frame's type. */
 const ANSWER_START = HELLO.length + 5;
 
 /** A configured address, or a learned one with the configured address whose name TLS verifies. @typedef {{ origin: Target, at?: string }} NodeAddress */
@@ -104,8 +104,8 @@ export class Seeker {
   }
 
   /**
-   * Backs off after the node from `find` has not accepted the backend: it drops all measurements, takes the backoff's next wait before a
-   * move, and logs a warning.
+   * Backs off after the node that `find` has returned has not accepted the backend. It drops all measurements, asks the backoff anew how
+   * long a nearer node must have been ready before a move, and logs a warning.
    * @param {string} address @param {Error} error
    */
   failed(address, error) {
@@ -118,8 +118,8 @@ export class Seeker {
 
   /**
    * Returns the nodes to probe and the round trip that they must beat. If the current node is nearer than the one whose region the backend
-   * has, it is the only candidate. Otherwise they are the learned and configured addresses, or the result is undefined if `stayAtNode` is
-   * set or the current node is near enough.
+   * has adopted, the current node is the only candidate. Otherwise it returns undefined if `stayAtNode` is set or the current node is
+   * within NEAR_MS, and else all learned and configured addresses.
    */
   #candidates() {
     const { targets, region, stayAtNode, nodes: { origin, learned } } = this.#context;
@@ -138,7 +138,8 @@ export class Seeker {
     for (const at of learned) nodes.set(at, { origin: /** @type {Target} */ (origin), at });
     for (const target of targets) nodes.set(target.address, { origin: target });
 
-    // Skip the current node only if its address is a learned one. Any other may be a load balancer's, and lead to a nearer node by now.
+    // Leave the current node out of the probes only if its address is a learned one. Any other address may be a load balancer's, and lead
+    // to a nearer node by now.
     if (learned.includes(dialed.remote)) for (const address of [this.#address, dialed.remote]) nodes.delete(address);
     return { nodes, limit: own };
   }

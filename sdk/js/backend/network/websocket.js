@@ -93,8 +93,8 @@ export class FrameStream extends Duplex {
   }
 
   /**
-   * Consumes the header of a data frame, whose payload length it stores, or a whole control frame: it answers a ping, and ends the input
-   * at a close. It returns the bytes consumed, or 0 if they are incomplete or invalid. An invalid frame destroys the stream.
+   * Consumes the header of a data frame, whose payload length it stores, or a whole control frame. It answers a ping, and ends the input at
+   * a close. It returns the number of bytes consumed, or 0 for an incomplete or invalid frame. An invalid frame also destroys the stream.
    * @param {Buffer} input
    */
   #beginFrame(input) {

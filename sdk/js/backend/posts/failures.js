@@ -49,9 +49,9 @@ export class PostFailures {
   }
 
   /**
-   * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is committed,
-   * and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs them and calls `done` at
-   * once, or keeps them and calls `done(false)` if they may be retried.
+   * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done(true)` once that is
+   * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs and removes them,
+   * and calls `done(true)` at once, or keeps them and calls `done(false)` if they may be retried.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
    */
   report(failures, stored, done) {
@@ -69,8 +69,9 @@ export class PostFailures {
   }
 
   /**
-   * Passes the first failed post to the handler `postFailed`, after a checkpoint, or else logs it, and then enqueues the rest. If the
-   * checkpoint fails, it tries again after the next commit. Each failure is a task of its own, so that ticks can run between them.
+   * Takes a checkpoint and passes the first failed post to the handler `postFailed`, or logs the post if there is no such handler. It then
+   * enqueues the other failures, each as a task of its own, so that ticks can run between them. If the checkpoint fails, it starts over
+   * after the next commit.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {Promise<void>}
    */
   async #reportFirst(failures, stored, done) {

@@ -8,10 +8,10 @@ export const MAX_PAUSE_MS = 30_000;
 const MAX_BATCH = 32 << 10;
 /** An idle room stays loaded for a try that is due within this time. It exceeds the time by which a node wakes a room early. */
 const NEAR_MS = 3000;
-/** After a post is given up, the posts that have grown old while waiting behind it are still tried for this long. */
+/** After a post is given up, no other post of its queue is given up for its age during this time, so that those behind it get tried. */
 const TURN_MS = 600_000;
 
-/** The age from which an open try counts as stuck. A freshly loaded room waits this long for the results of its first tries. */
+/** How long a try may be unanswered before it counts as stuck. An operator's inquiry waits for the results of younger tries. */
 export const SLOW_TRY_MS = 1000;
 
 /** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. sdk/post_queue.go is its twin. */
@@ -64,7 +64,7 @@ export class PostQueue {
     this.problem = "";
   }
 
-  /** Starts a new queue as if a try had failed, with the next try due at `until`. @param {number} until @param {string} problem */
+  /** Marks this new queue as if a try had failed, with the next try due at `until`. @param {number} until @param {string} problem */
   wait(until, problem) {
     this.failed(problem);
     this.retryAt = until;

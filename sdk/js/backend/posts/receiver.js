@@ -86,9 +86,9 @@ export class PostReceiver {
   }
 
   /**
-   * Answers the waiting batches of a room that does not load from its stored list of senders, after up to BODY_WAIT_MS for their bodies: it
-   * confirms duplicates, and with a final `refusal` refuses the first new post. It does nothing for a refusal that may pass. Only the
-   * target knows which posts it has handled, so a bare refusal would leave their sender in doubt.
+   * Answers the batches that wait for a room which is not loaded, using only the room's stored list of senders. It waits up to BODY_WAIT_MS
+   * for their bodies, confirms duplicates, and with a final `refusal` refuses the first new post. It does nothing for a temporary refusal.
+   * Only the target knows which posts it has handled, so a bare refusal would leave their sender in doubt.
    * @param {CloseError} [refusal] absent for a room that may still load, whose new posts go on waiting
    */
   async answerUnloaded(refusal) {
@@ -192,9 +192,9 @@ export class PostReceiver {
   }
 
   /**
-   * Keeps a failed post's sender in the list of senders, and reports whether the post may run again now. Its pauses must be over, and it
-   * must be the first of its batch, so that earlier posts get confirmed first. Before it returns true, it tries a checkpoint and waits for
-   * the lease.
+   * Keeps a failed post's sender in the list of senders, and reports whether the post may run again now. The post's own pause and the
+   * room's pause of REST_MS must be over, and it must be the first of its batch, so that earlier posts get confirmed first. Before it
+   * returns true, it tries a checkpoint and waits for the lease.
    * @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored
    */
   async #prepareRetry({ batch, finished }, post, stored) {
@@ -243,15 +243,15 @@ export class PostReceiver {
     return `${this.#restKey} ${sender} ${epoch} ${counter}`;
   }
 
-  /** The retry key that pauses all failed posts of the room, for REST_MS. */
+  /** The key under which `retries` keeps the pause of REST_MS that applies to all failed posts of this room. */
   get #restKey() {
     return `${this.#room.id} post`;
   }
 }
 
 /**
- * Answers a batch without the handler: it confirms the duplicates with which the batch begins, and refuses the first new post if
- * `refusal` is set. It returns undefined if that settles no post.
+ * Returns the reply to a batch without calling the handler. The reply confirms the duplicates with which the batch begins, and refuses the
+ * first new post if `refusal` is set. It returns undefined if that settles no post.
  * @param {Batch} batch @param {StoredRoom} stored @param {CloseError} [refusal]
  */
 function answerFromStore({ sender, posts }, { senders }, refusal) {

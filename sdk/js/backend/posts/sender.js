@@ -135,7 +135,7 @@ export class PostSender {
 
   /**
    * The times at which a room that rests now must be loaded again for its posts. `due` is now if some posts have not failed yet. Otherwise
-   * `retry` is the earliest retry of the failed ones. Infinity stands for never, as both are without committed posts.
+   * `retry` is the earliest retry of the failed ones. The other time is Infinity, for never, and so are both without committed posts.
    */
   get rest() {
     const now = Date.now(), queues = [...this.#queues.values()];
@@ -150,7 +150,10 @@ export class PostSender {
     return [...this.#tries.values()].some((attempt) => !attempt.queue.problem && !isSlow(attempt));
   }
 
-  /** Returns, for each target whose last try has failed or is slow, its name, the number and counters of its posts, since when, and why. */
+  /**
+   * Describes each target whose last try has failed or is slow: its name, the number of its posts, their first and last counter, the time
+   * of the oldest one, and the cause.
+   */
   describeStuck() {
     const slow = new Set([...this.#tries.values()].filter(isSlow).map(({ queue }) => queue));
     const stuck = [...this.#queues.values()].filter((queue) => queue.posts.length && (queue.problem || slow.has(queue)));
@@ -199,7 +202,7 @@ export class PostSender {
     this.#pinAfterHandler(stored);
   }
 
-  /** Returns the stored room. It throws if the backend has no store, the room has left this backend, or the node does not support posts. */
+  /** Returns the room's StoredRoom. It throws if there is no store, the room has left this backend, or the node does not support posts. */
   #requireStore() {
     const { stored, uplink } = this.#room;
     if (!stored) throw new Error("post: the backend has no store; set the option store");
@@ -210,7 +213,11 @@ export class PostSender {
     return stored;
   }
 
-  /** Queues a task that requests the room's reminder ahead of the commit that will need it, if not yet asked. @param {StoredRoom} stored */
+  /**
+   * Queues a task that asks the node to pin the room's reminder, ahead of the commit that will need it. It does nothing if the room has
+   * already asked, or the task is queued.
+   * @param {StoredRoom} stored
+   */
   #pinAfterHandler(stored) {
     const room = this.#room;
     if (room.reminder.asked || this.#pinQueued) return;
@@ -221,7 +228,7 @@ export class PostSender {
     });
   }
 
-  /** Hurries the room's next commit if the room has unsent posts and is not gone, and reports whether that is so. */
+  /** Hurries the room's next commit and returns true if the room has unsent posts and is not gone. Otherwise it returns false. */
   hurry() {
     const { stored, commits, phase } = this.#room, hasPosts = phase !== "gone" && (this.hasCommitted || Boolean(stored?.outbox.size));
     if (hasPosts) commits?.hurry();
@@ -432,8 +439,8 @@ export class PostSender {
   }
 
   /**
-   * Tells the room about failed posts, and then removes them from their queue and lets it go on. The target remembers only the last outcome
-   * of each sender, so the queue's next batch waits until the failures are committed.
+   * Tells the room about failed posts, and then removes them from their queue and resumes the queue. The target remembers only the last
+   * outcome of each sender, so the queue's next batch waits until the failures are committed.
    * @param {PostQueue} queue @param {FailedPost[]} failures the queue's first posts
    */
   #reportFailures(queue, failures) {

@@ -1,7 +1,7 @@
 import { HANDLED, TOO_OLD, isAfter } from "./posts.js";
 /** @import { BatchedPost, Sender, StoredSenders } from "./posts.js" */
 
-/** A room forgets its oldest senders beyond MAX_SENDERS, or all once it is deleted, but none within RECENT_MS of its last post. */
+/** A room forgets its oldest senders beyond MAX_SENDERS, and all once it is deleted, but none that has posted within the last RECENT_MS. */
 const MAX_SENDERS = 4096, RECENT_MS = 600_000;
 /** How far a sender's clock may be ahead of its target's. */
 const CLOCK_SKEW_MS = 60_000;

@@ -72,7 +72,7 @@ export class Exchange {
     return this.#body;
   }
 
-  /** Hands the request's body to the caller, and returns its bytes to the tunnel's flow control. */
+  /** Returns the request's body, or an empty buffer if there is none. It drops the body, and frees it in the tunnel's flow control. */
   takeBody() {
     const body = this.#body;
     this.#body = undefined;
@@ -112,8 +112,8 @@ export class Exchange {
   }
 
   /**
-   * Ends the exchange: it sends a Close frame after the queued messages, drops the request's body, and calls `ended`. Unless the code is
-   * COMPLETE, it also aborts the signal and cancels the response. Only the first call has an effect.
+   * Ends the exchange: it sends a Close frame after the queued messages, drops the request's body, and calls the callback `ended`. Unless
+   * the code is COMPLETE, it also aborts the signal and cancels the response. Only the first call has an effect.
    * @param {number} code
    */
   close(code) {

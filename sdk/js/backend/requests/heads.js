@@ -1,4 +1,4 @@
-// Converts between the heads of HTTP messages on a tunnel and the standard classes. wire/http.go has the layouts.
+// Converts between the heads of HTTP messages on a tunnel and the classes Request and Headers. wire/http.go has the layouts.
 
 /** The bits of the flags byte with which an HTTP request's head begins on a tunnel. */
 const OWN_HOST = 1, ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32, EXTENDED = 128;
@@ -56,7 +56,7 @@ export class RequestHead {
     this.repeated = Boolean(bytes[0] & REPEATED);
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
     this.wake = Boolean(bytes[0] & WAKE) && String(method) !== "POST";
-    /** Whether the body is a batch of another room's posts. It carries the flag WAKE, so that older SDKs keep it from their handlers. */
+    /** Whether the body is a batch of another room's posts. Such a POST has the flag WAKE, so older SDKs keep it from their handlers. */
     this.post = Boolean(bytes[0] & WAKE) && !this.wake;
     /** Whether the client's node supports a response window that grows. */
     this.extended = Boolean(bytes[0] & EXTENDED);
@@ -101,8 +101,9 @@ export class RequestHead {
   }
 
   /**
-   * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. A Location that is relative, or
-   * names a room or another host, stays unchanged. The path is not parsed with the class URL, which would change its bytes.
+   * Returns a handler's Location with the prefix /room/{room}, because the handler sees its paths without it. The Location stays unchanged
+   * at a room's own host, or if it is relative, or names a room or another host. The class URL is not used on the path, as it would change
+   * its bytes.
    * @param {string} location
    */
   locationInRoom(location) {
@@ -115,7 +116,7 @@ export class RequestHead {
     return isHere && !namesRoom ? origin + prefix + rest : location;
   }
 
-  /** Returns the message that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
+  /** Returns the encoded head of the response 101 that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
   acceptUpgrade() {
     const protocol = this.values("sec-websocket-protocol").join().split(",").map((offer) => offer.trim()).find(Boolean);
     return encodeResponseHead(101, encodeHeaders(protocol ? [["sec-websocket-protocol", protocol]] : []), false);

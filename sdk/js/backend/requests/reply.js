@@ -17,7 +17,7 @@ export class Reply {
   temporary = false;
   /** The reader of the rest of the body, or undefined if `body` is the whole body. @type {ReadableStreamDefaultReader | undefined} */
   #reader;
-  /** The body's pending read from the read-ahead, which `read` returns first. @type {Promise<Uint8Array | undefined> | undefined} */
+  /** The read that `#readAhead` has left pending, which `read` returns first. @type {Promise<Uint8Array | undefined> | undefined} */
   #next;
 
   /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */

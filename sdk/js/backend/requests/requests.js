@@ -23,7 +23,7 @@ import { Reply } from "./reply.js";
  * @property {Info} info
  */
 
-/** The number of a room's requests that can wait for their handler or for their commit. */
+/** The most requests of a room that may wait for their handler or for their commit. A further one gets status 503. */
 const MAX_WAITING = 1024;
 /**
  * The longest wait for begun requests at the end of a move or a stop, if sessions or other requests are waiting for the room. It comes
@@ -124,8 +124,8 @@ export class RoomRequests {
   }
 
   /**
-   * Waits up to `ms` until no response awaits a commit and all begun requests, except event streams, have ended. After each LAST_WAIT_MS,
-   * it gives up if the room has sessions or waiting requests.
+   * Waits up to `ms` until no response awaits a commit and all begun requests, except event streams, have ended. It checks every
+   * LAST_WAIT_MS whether the room has sessions or waiting requests, and stops waiting if so.
    * @param {number} ms
    */
   async settleForRelease(ms) {
@@ -247,8 +247,8 @@ export class RoomRequests {
   }
 
   /**
-   * Reports whether a request may reach its handler: it is still open, the room is active, and the backend takes requests. One that may not
-   * stays open until the room has left, because the node would otherwise repeat it to this backend at once.
+   * Reports whether a request may reach its handler: it is still open, the room is active, and the backend takes requests. The caller
+   * leaves any other request open until the room has left, because the node would otherwise repeat it to this backend at once.
    * @param {Exchange} exchange
    */
   #mayBegin(exchange) {
@@ -282,8 +282,8 @@ export class RoomRequests {
   }
 
   /**
-   * Returns status 501 for a request that the room cannot handle, and 502 for a repeated write to a room without a store. It returns
-   * undefined if the request may reach the handler.
+   * Returns a reply with status 501 if the room has no handler `request` or the method is unsupported. It returns one with 502 if the room
+   * has no store and the node repeats a request other than GET or HEAD. Otherwise it returns undefined, and the handler may run.
    * @param {RequestHead} head
    */
   #refusal(head) {
@@ -295,8 +295,8 @@ export class RoomRequests {
 
   /**
    * Returns the reply to a request: the remembered one for a repeated Idempotency-Key, or else the handler's, which it remembers under the
-   * key. Unless the reply is a refusal, the room counts as having accepted a caller. After an exception it returns status 500 if the
-   * handler `error` lets the room go on, and otherwise undefined.
+   * key. Unless the status is 400 or above, the room counts as having accepted a caller. After an exception it returns a reply with status
+   * 500 if the handler `error` lets the room go on, and otherwise undefined.
    * @param {Exchange} exchange @param {Caller} caller
    */
   async #respond(exchange, caller) {
@@ -329,8 +329,8 @@ export class RoomRequests {
   }
 
   /**
-   * Adds a keyed request and its response to the next commit. It stores nothing if the response asks for a retry and the handler has left
-   * the room unchanged, so that the retry reaches the handler.
+   * Adds a keyed request and its response to the next commit. It stores nothing if the status is 429 or 503 and the handler has left the
+   * room unchanged, so that the client's retry reaches the handler.
    * @param {Buffer} identity @param {Reply} reply
    */
   async #remember(identity, reply) {

@@ -44,7 +44,11 @@ export class TickMeter {
     this.#current = { since: start, ticks: 0, busy: 0 };
   }
 
-  /** Returns the tick interval, the number of recent ticks, the time that they span, and their running time, in microseconds. @param {number} now */
+  /**
+   * Returns four numbers: the tick interval, the count of recent ticks, the time that they span, and their running time. The times are in
+   * microseconds.
+   * @param {number} now
+   */
   measure(now) {
     const overdue = Math.max(now - this.#last - this.interval, 0); // the wait for a tick that is not due yet must not lower the rate
     const span = this.#last - this.#previous.since + overdue;

@@ -39,7 +39,7 @@ export class RoomAlarm {
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
   #queued = false;
-  /** The room's count of changes at the handler's last run. The next run waits until that change is committed. */
+  /** The value of `stored.changes` after the handler's last run. The next run waits until the changes up to it are committed. */
   #ranAt = 0;
 
   /** @param {RoomState} room @param {Router} router */
@@ -122,7 +122,7 @@ export class RoomAlarm {
 
   /**
    * Starts the alarm of a loaded room, and runs it if it is due. If the alarm has crashed backends, those runs count as failed, and the
-   * room first commits the alarm's delay or end. Only a task of the room may call it.
+   * room first commits a later time for the alarm, or its removal. Only a task of the room may call it.
    */
   async start() {
     const { stored, trace } = this.#room, alarm = this.current;
@@ -201,8 +201,8 @@ export class RoomAlarm {
   }
 
   /**
-   * Starts the pause after an alarm's exception and returns its next try, or undefined to drop an alarm that has failed too long and too
-   * often. The try keeps the time of the first failure, so only this process pauses, and any other finds the alarm due.
+   * Starts the pause after an alarm's exception, and returns the alarm to store for the next try, or undefined to drop one that has failed
+   * too long and too often. The stored time is that of the first failure, so only this process pauses, and any other finds the alarm due.
    * @param {Alarm} alarm
    */
   #afterException(alarm) {

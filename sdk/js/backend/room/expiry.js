@@ -5,7 +5,7 @@ const IDLE_MS = 60_000;
 const ALARM_CHECK_MS = 1000;
 
 /**
- * Releases an empty room. A room that has only refused anonymous callers is released at once. Any other room is released only if the
+ * Releases an empty room. If all its callers were anonymous and were refused, that happens at once. Any other room is released only if the
  * backend has a store: after the option `releaseAfter`, or else after an idle minute if it is new or has had only requests and wakes.
  */
 export class Expiry {
@@ -29,7 +29,7 @@ export class Expiry {
     this.#releaseAfter = releaseAfter;
   }
 
-  /** Whether the room is not in the store yet. Its first commit waits until it has accepted a caller. */
+  /** Whether the backend has a store, but the room is not in it and has accepted no caller yet. Its first commit waits until it has. */
   get isNew() {
     return !this.#hasAccepted && Boolean(this.#room.stored) && !this.#room.wasStored;
   }
@@ -105,8 +105,8 @@ export class Expiry {
   }
 
   /**
-   * Restarts the idle time after a request or a session has ended, and schedules a check for idleness, at once if the room has had only
-   * refused anonymous callers. For a wake, `used` is false, so the idle time goes on.
+   * Restarts the idle time after a request or a session has ended, and schedules a check for idleness. The check is queued at once if all
+   * callers so far were anonymous and were refused. For a wake, `used` is false, so the idle time goes on.
    */
   check(used = true) {
     if (used) this.#lastUsed = Date.now();

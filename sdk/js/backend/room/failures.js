@@ -25,7 +25,7 @@ const MIN_ROOM_AGE_MS = 1000;
  * from another room's use of a shared connection that the handler has opened.
  */
 const CERTAIN_MS = 5000;
-/** A handler's rejections reload its room again only after a pause of this length, because the reload itself may repeat the handler. */
+/** An unhandled rejection reloads its room only if that handler has had none within this time, as the reload may repeat the handler. */
 const REJECTION_PAUSE_MS = 60_000;
 /** A room logs at most this many different exceptions per interval, because any client may be able to cause ones that it survives. */
 const MAX_LOGGED = 50, LOG_INTERVAL_MS = 10_000;
@@ -143,7 +143,8 @@ export class Failures {
 
   /**
    * Passes an exception to the handler `error`, if there is one, and returns true if that lets the room go on. Otherwise it logs the
-   * exception, abandons the room's state, releases the room and returns false, for a timer's handler not before MIN_ROOM_AGE_MS.
+   * exception, abandons the room's state, releases the room and returns false. After a timer's handler, it delays the release until the
+   * room is MIN_ROOM_AGE_MS old.
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async recover(handler, error, session) {

@@ -61,7 +61,7 @@ export class Kinds {
     this.others = hasOthers ? handlers : undefined;
   }
 
-  /** Returns the declared kind that a room's name selects, or "". @param {string} roomName */
+  /** Returns a room's name up to any first colon if that is a declared kind, and otherwise "". @param {string} roomName */
   selectedBy(roomName) {
     const { name } = cutKind(Buffer.from(roomName));
     return this.declared.has(name) ? name : "";
@@ -118,7 +118,7 @@ export class RoomKind {
   handlers = {};
   #room;
   #router;
-  /** Whether a client or a request has come, and has thus brought the room's name if it knows one. */
+  /** Whether a client or a request has come for the room. Such a caller brings the room's name, unless it has used the ID. */
   #hasCaller = false;
   #onCaller = () => {};
 

@@ -20,7 +20,7 @@ class UnclaimedError extends CloseError {
 }
 
 /**
- * Returns what a caller or the store has named, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as a name.
+ * Returns the room name that a caller or the store has given, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as one.
  * @param {string} id @param {string} [text]
  */
 export const nameOf = (id, text = "") => text === id ? "" : text;
@@ -43,7 +43,7 @@ export class RoomNaming {
     return this.#room.wasStored || this.#room.posts.hasCommitted;
   }
 
-  /** Reports whether a caller's name selects other handlers than those of the running room. @param {string} name */
+  /** Reports whether the room is nameless, and a caller's name selects other handlers than those that it runs with. @param {string} name */
   conflicts(name) {
     const room = this.#room;
     return Boolean(name) && !room.name && this.#router.kinds.selectedBy(name) !== room.kind.name;

@@ -38,7 +38,7 @@ class RehearsedFailures extends Failures {
   }
 }
 
-/** Returns a fake tunnel with the features of the given one, except tracing, which drops all frames. @param {Tunnel} tunnel */
+/** Returns a fake tunnel that drops all frames. It has the features of the given one, except tracing. @param {Tunnel} tunnel */
 function deadEnd({ features, alarms, window }) {
   const drop = () => {};
   const tunnel = { features: features & ~FEATURE_TRACE, alarms, window, waiting: new Set(), send: drop, write: drop, scheduleFlush: drop };

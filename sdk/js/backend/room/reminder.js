@@ -36,7 +36,7 @@ export class Reminder {
     this.#log = log;
   }
 
-  /** Whether the room has needed a reminder since it was loaded. */
+  /** Whether the backend has asked the node to pin the room's reminder since the room was loaded, whatever the answer was. */
   get asked() {
     return this.#state !== "unused";
   }

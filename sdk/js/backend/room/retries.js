@@ -5,7 +5,7 @@ import { nextPause } from "../pacing/backoff.js";
 
 /** The pause before a failed handler runs again doubles between these limits. */
 export const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300_000;
-/** How long a failing handler is tried. */
+/** The total time for which a failing alarm or post is retried before it is given up. */
 export const RETRY_TIME_MS = 86_400_000;
 /** How long after the end of its pause a failure is forgotten. */
 const MEMORY_MS = 3_600_000;
@@ -29,7 +29,7 @@ export class Retries {
     return this.#byKey.has(key);
   }
 
-  /** Returns the end of the pause, or 0 if the work has not failed. @param {string} key */
+  /** Returns when the pause under a key ends, in Unix milliseconds, or 0 if no failure is recorded under it. @param {string} key */
   dueAt(key) {
     return this.#byKey.get(key)?.due ?? 0;
   }

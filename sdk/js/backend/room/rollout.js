@@ -22,7 +22,7 @@ const NOTHING = 0, RUNNING = 1, STORED = 2, LEAVING = 3, UNREADABLE = 4;
 const OUTCOMES_OF_COPIES = { stored: STORED, refused: 5, hindered: 6 };
 
 const MAX_SAMPLE = 64, SAMPLES_PER_KIND = 8;
-/** The search for a sample ends after this many rooms, or after this time. */
+/** The search for a sample of the stored rooms ends after it has read this many, or after this time. */
 const MAX_SAMPLE_READS = 500, MAX_SAMPLE_MS = 5000;
 
 /** @param {Router} router @param {Tunnel} tunnel @param {Required<Frame>} question */

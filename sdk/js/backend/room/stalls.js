@@ -5,7 +5,7 @@ import { LimitedWarning } from "../pacing/limited-warning.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
 
-// sdk/stalls.go has the same rules and times.
+// sdk/stalls.go reports stalled rooms by the same rules and times as this file.
 
 /** How long a room must be stalled before that is reported, and the polling interval. Nodes take up to 750 ms more to tell clients. */
 const STALL_MS = 1000, CHECK_MS = 100;
@@ -143,7 +143,7 @@ export class Stalls {
 }
 
 /**
- * Returns the oldest cause that has the same reason as the newest one. The wait for a commit thus does not hide why the room needs it.
+ * Returns a stall's oldest cause that has the same `reason` as its newest. A wait for a commit thus does not hide why the room needs it.
  * @param {Stall} stall
  */
 function causeOf({ causes }) {

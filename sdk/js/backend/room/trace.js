@@ -15,7 +15,7 @@ const START = 1, END = 3, ON = 4, ON_ASKING = 5, ALARM_FAILED = 8, SKIP = 9, FAI
 /** The code in a Trace frame of the kind ON which says that the room has blocked another backend. */
 const HAS_BLOCKED = 1;
 
-/** A room stops announcing its calls once the announcements have cost 1/SHARE of the trace's duration. */
+/** A room stops announcing its calls to the node, except essential ones, once that has taken 1/SHARE of the trace's whole duration. */
 const SHARE = 60;
 /** The minimum cost that is charged for an announcement. It bounds the number of announced calls in a trace. */
 const MIN_COST_MS = 0.5;
@@ -53,7 +53,7 @@ export class RoomTrace {
   on = false;
   #room;
   #until = 0;
-  /** The milliseconds that further announcements may cost. */
+  /** The milliseconds that the room may still spend in this trace on announcing calls that are not essential. */
   #allowance = 0;
   /** The time before which paced calls, such as ticks, are not announced to the node. */
   #pacedUntil = -Infinity;

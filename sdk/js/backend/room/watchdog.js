@@ -7,7 +7,7 @@ import { Worker } from "node:worker_threads";
 const BEAT = 500, MISSED_BEATS = 30;
 /** The worker ends after this many beats without a watched call. */
 const IDLE_BEATS = 10;
-/** The cells that the two threads share: the beats that the main thread has missed, and whether a watched call runs. */
+/** The indexes of the two cells in shared memory: the count of beats that the main thread has missed, and whether a watched call runs. */
 const MISSED = 0, WATCHES = 1;
 
 // The script of the worker thread, which kills the process once a watched call has blocked the main thread for MISSED_BEATS beats. It

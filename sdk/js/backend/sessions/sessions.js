@@ -22,7 +22,10 @@ const MAX_ENDED_SESSIONS = 4096;
 /** How long a node gets to reopen a session on the backend's new tunnel before the session counts as disconnected. */
 const RESUME_MS = 1000;
 
-/** Adds an entry for an ended session, and drops the oldest entry of a full map. @template T @param {Map<string, T>} map @param {string} key @param {T} value */
+/**
+ * Sets an ended session's entry as the newest of a map, and drops the oldest entry if there are more than MAX_ENDED_SESSIONS.
+ * @template T @param {Map<string, T>} map @param {string} key @param {T} value
+ */
 function remember(map, key, value) {
   map.delete(key);
   map.set(key, value);
@@ -255,8 +258,8 @@ export class RoomSessions {
   }
 
   /**
-   * Calls the handler `message`, and returns the CloseError that it has thrown or that `error` has asked for. It creates no promise for a
-   * handler that has finished synchronously, because AsyncLocalStorage slows down each promise before Node 24.
+   * Calls the handler `message`. If that finishes synchronously, it returns undefined, because AsyncLocalStorage slows down each promise
+   * before Node 24. Otherwise it resolves with the CloseError that the handler has thrown or that `error` has asked for, if any.
    * @param {SessionState} session @param {Buffer} message @param {number} [seq]
    * @returns {Promise<CloseError | undefined> | undefined}
    */
@@ -317,8 +320,8 @@ export class RoomSessions {
   }
 
   /**
-   * Stores a session's round trip. If the client has fallen silent, or is heard again, it queues `disconnect` or `reconnect`. It ignores a
-   * channel that is no longer the session's current one.
+   * Stores a session's round trip from the node's report, which may instead say SILENT. It queues `disconnect` when the client falls
+   * silent, and `reconnect` when it is heard again. It ignores a channel that is no longer the session's current one.
    * @param {Channel} channel @param {number} micros
    */
   roundTrip(channel, micros) {
@@ -478,8 +481,8 @@ export class RoomSessions {
   }
 
   /**
-   * Stores in `#ended` a client's last message that the room's previous backend handled, so that a resent one is skipped. The room then
-   * counts as one that has had sessions.
+   * Stores in `#ended` the number of a client's last message that the room's previous backend handled, so that a resent message is skipped.
+   * For its expiry, the room then counts as one that has had sessions.
    * @param {Required<Frame>} frame
    */
   recordHandled(frame) {

@@ -29,7 +29,8 @@ export class Batches {
   }
 
   /**
-   * Runs a call in a batch with other calls, and returns its values. A call whose file is too large gets a statement of its own.
+   * Runs a bucket call in a batch with others, and returns the `values` of its Answer. A create of more than MAX_SHARED_FILE gets a
+   * statement of its own, and a read whose file is too large for the batch is repeated in one.
    * @param {Call} call
    */
   async run(call) {

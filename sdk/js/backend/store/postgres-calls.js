@@ -16,10 +16,10 @@
  * @property {boolean} [tooLarge] whether a read must be repeated in a statement of its own
  */
 
-/** The most bytes that the files which the calls of one shared statement write or read may have together. */
+/** The most bytes of file content that one statement with several calls may write or read in total. */
 export const MAX_BATCH_BYTES = 1 << 20;
 const MAX_INT = 2 ** 31 - 1;
-/** How long one call's locked row can hold up the other calls of its statement. */
+/** The lock_timeout of a statement with several writes, which limits how long one call's locked row can hold up the others. */
 const SHARED_LOCK_TIMEOUT = "500ms";
 /** The error codes of a table that does not show xmax: an unknown column, an unsupported feature and a missing privilege. */
 const XMAX_REFUSALS = ["42703", "0A000", "42501"];
@@ -81,7 +81,7 @@ export const asBuffer = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, b
 export class CallRunner {
   #table;
   #query;
-  /** False if the table does not show the column xmax, like a view. */
+  /** Whether the table shows the column xmax. It is true until a write finds that it does not, as with a view. */
   #hasXmax = true;
 
   /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
@@ -91,7 +91,8 @@ export class CallRunner {
   }
 
   /**
-   * Runs calls in one statement, and returns an answer for each, in order. Either all write, each to a different file, or none does.
+   * Runs calls in one statement, and returns an answer for each, in order. The calls must be either all reads and listings, or all creates
+   * and deletes of different files.
    * @param {Call[]} calls @returns {Promise<Answer[]>}
    */
   async execute(calls) {

@@ -18,9 +18,9 @@ const MAGIC = "TRS1";
 const MAGIC_SECTIONS = "TRS2";
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
 /**
- * The client ID that marks the list of connected players, and the most players for which that list is stored at all. It is an extra entry
- * among the failed messages, and this ID matches no message. An SDK of version 0.3.0 copies that entry into its own commits, so the entry
- * names the epoch for which it is valid.
+ * The fake client ID that marks the list of connected players in a record, and the most players for which that list is stored at all. The
+ * list is an extra entry among the failed messages, and this ID matches no message. An SDK of version 0.3.0 copies that entry into its own
+ * commits, so the entry names the epoch for which it is valid.
  */
 const CONNECTED_CLIENT = Buffer.from("connected player").toString("hex"), MAX_CONNECTED = 4000;
 

@@ -21,7 +21,7 @@ function trimKeys(...texts) {
   return { accessKey, secretKey, sessionToken };
 }
 
-/** Provides one S3 bucket's region, and its credentials: from its callback, whose result it caches, its fixed keys or the environment. */
+/** Provides an S3 bucket's region and keys. The keys come from the cached callback `credentials`, the options or the environment. */
 export class CredentialsSource {
   #options;
   /** @type {{ keys: Keys, expires: number } | undefined} */
@@ -85,8 +85,8 @@ export class CredentialsSource {
   /** @param {URL} url */
   region(url) {
     const { region, accessKey } = this.#options, { env } = process;
-    // Take the region from the option, the host name or the AWS variables, or else use us-east-1. Skip the variables with fixed keys, which
-    // may belong to another server than the process's own account.
+    // Take the region from the option, the host name or the AWS variables, or else use us-east-1. Ignore the variables if the option
+    // `accessKey` is set, because that key may belong to another server than the process's own account.
     return (region || AMAZON_HOST.exec(url.hostname)?.[1] || !accessKey && (env.AWS_REGION || env.AWS_DEFAULT_REGION) || "us-east-1").trim();
   }
 }

@@ -36,7 +36,7 @@ export async function withDeadline(operation) {
 }
 
 /**
- * Calls `action` once: after a delay of at most DEADLINE_MS, or earlier if the signal aborts. It returns a function that cancels the call.
+ * Calls `action` once: after `ms`, capped at DEADLINE_MS, or earlier if the signal aborts. It returns a function that cancels the call.
  * @param {number} ms @param {AbortSignal} signal @param {() => void} action
  */
 function afterOrOnAbort(ms, signal, action) {
@@ -66,7 +66,7 @@ class Failure extends Error {
 export class S3Request {
   /** Whether the server may have executed an attempt that failed. */
   mayHaveSucceeded = false;
-  /** Whether the response has named a version of the file. */
+  /** Whether the last response had the header x-amz-version-id, which shows that the bucket has versioning. */
   hasVersion = false;
   #credentials;
   #method;

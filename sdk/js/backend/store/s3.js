@@ -37,7 +37,7 @@ const ENTITIES = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
 /** @param {string} text */
 const escape = (text) => encodeURIComponent(text).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`);
 
-/** Returns the texts of all XML elements with a name, with their entities decoded. @param {string} xml @param {string} name */
+/** Returns the texts of all XML elements called `name`, with their entities decoded. @param {string} xml @param {string} name */
 const elements = (xml, name) => [...xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g"))].map(([, text]) =>
   text.replace(/&(?:#(x[\da-fA-F]+|\d+)|(\w+));/g, (all, code, entity) => code ? String.fromCodePoint(Number(`0${code}`)) : ENTITIES[entity] ?? all));
 

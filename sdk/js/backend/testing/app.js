@@ -101,7 +101,7 @@ function closeAfterTest(t, started) {
 export class Stage {
   /** @type {Actions} */
   actions = new Map();
-  /** The rooms whose handler `alarm` has ended, once for each run. @type {Room[]} */
+  /** A list that gets a room appended each time that its handler `alarm` ends. @type {Room[]} */
   alarmRuns = [];
   posts = new PostWatch();
   /** @type {TestBackend[]} */

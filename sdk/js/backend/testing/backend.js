@@ -81,7 +81,7 @@ export class TestBackend {
     this.#relay = new Relay(port, () => journal.changed());
   }
 
-  /** Whether any rooms have the handler `save`. With a store, `serve` then names each kind that lacks it. */
+  /** Whether at least one set of handlers has `save`. One suffices, so that `serve` gets a store, and its error names a kind without it. */
   get hasSave() {
     const { declared, others } = this.#kinds;
     return [...declared.values(), others].some((handlers) => handlers?.save);
@@ -239,7 +239,7 @@ export class TestBackend {
     };
   }
 
-  /** Registers a room for the wait for posts and for manual ticks. Call it before the user's code gets the room. @param {Room} room */
+  /** Adds a room to the PostWatch, and under `manualTicks` gives it GameLoops. Call it before any handler gets it. @param {Room} room */
   #watch(room) {
     if (!this.#crashed) this.#posts.rooms.add(room);
     if (this.#manualTicks && !this.loops.has(room)) this.loops.set(room, new GameLoops(room));

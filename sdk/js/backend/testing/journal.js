@@ -33,7 +33,7 @@ export class Journal {
     this.#allowFailures = allowFailures;
   }
 
-  /** Adds a section to the transcript. It returns a function that adds a line, and wakes the waits. @param {string} title */
+  /** Adds a section to the transcript. It returns a function that adds a timed line to it and calls `changed`. @param {string} title */
   section(title) {
     /** @type {string[]} */
     const lines = [];

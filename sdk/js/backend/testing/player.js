@@ -120,7 +120,7 @@ export class Player {
     roster.add(user, this.#session);
   }
 
-  /** All messages so far, including those that `next` has returned or skipped. @returns {any[]} */
+  /** All messages that the player has received, including those that `next` has returned or skipped. @returns {any[]} */
   get received() {
     return this.#messages.map(DECODERS[this.#format]);
   }
@@ -217,8 +217,8 @@ export class Player {
   }
 
   /**
-   * Returns the bytes of a player's message, as JSON if that is the test's format, and adds it to the transcript as sent. It throws if the
-   * message exceeds `limit`.
+   * Returns the bytes of a player's message, and adds it to the transcript as sent. If the test's format is "json", it encodes anything but
+   * a string or bytes as JSON. It throws if the message exceeds `limit`.
    * @param {unknown} message @param {number} limit
    */
   #prepare(message, limit) {

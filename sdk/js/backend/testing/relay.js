@@ -5,7 +5,7 @@ import { HOST } from "./node.js";
 
 /** A local TCP proxy that carries a test backend's tunnel to the node, and counts the backend's data, until it is cut to fake a crash. */
 export class Relay {
-  /** The number of reads from the backend. It keeps rising, because the backend sends heartbeats. */
+  /** The number of chunks of data that the relay has received from the backend. It keeps rising, because the backend sends heartbeats. */
   reads = 0;
   #server;
   /** @type {Set<Socket>} */

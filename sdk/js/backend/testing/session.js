@@ -26,7 +26,7 @@ export class ClientSession {
   status = "dropped";
   /** Why the session has ended. @type {CloseError | undefined} */
   end;
-  /** The number of the last message that is acknowledged or lost. */
+  /** The sequence number up to which the client's reliable messages are acknowledged or reported as lost. */
   completed = 0;
   /** The number of the latest marker that has arrived. */
   marker = 0;
@@ -42,7 +42,7 @@ export class ClientSession {
   #kept = [];
   #lastSent = 0;
   #lastUnreliable = 0;
-  /** Whether no reliable message has followed the last unreliable one. */
+  /** Whether the last message that the client has sent was unreliable. */
   #endsUnreliably = false;
   #lastReceived = 0;
   /** The fragments so far of the message that is arriving. @type {Uint8Array[]} */

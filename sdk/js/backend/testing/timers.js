@@ -6,7 +6,7 @@ import timers, { setImmediate as nextTurn, setTimeout as sleep } from "node:time
 import { runInNewContext } from "node:vm";
 import { MessageChannel } from "node:worker_threads";
 
-/** The timers that every step of a test needs. */
+/** The names, as in PROBES, of the timer functions that must not be faked during any step of a test. */
 export const ESSENTIAL = ["setImmediate", "process.nextTick", "queueMicrotask", "node:timers/promises"];
 
 /** A timer counts as stopped if it has not fired after two pauses of this length. Real timers get their turn between the two. */

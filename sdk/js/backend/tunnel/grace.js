@@ -28,7 +28,7 @@ export class GraceFitter {
   /** Whether the fitter has already reported that the node's period is too short. */
   #gaveUp = false;
   #measurement = { renewals: 0, startedAt: 0, roundTrip: 0 };
-  /** The round trips of the last measurements that allow a shorter period. @type {number[]} */
+  /** The round trips of the latest consecutive measurements, each of which would allow a shorter grace period. @type {number[]} */
   #shortOnes = [];
 
   /** @param {number} least @param {number} asked */
@@ -71,7 +71,7 @@ export class GraceFitter {
   }
 
   /**
-   * Returns the grace period for a round trip: the least period if two round trips fit into it, and otherwise the time of three round
+   * Returns the grace period for a round trip: the minimum `#least` if two round trips fit into it, and otherwise the time of three round
    * trips, rounded up to a multiple of STEP_MS. The third leaves space for growth.
    * @param {number} roundTrip
    */

@@ -4,7 +4,7 @@ import { Deliveries } from "./window.js";
 const MAX_WAIT_MS = 100;
 /** How long a near tunnel may take to catch up after a burst. A far one gets two and a half round trips, for TCP's slow start. */
 const MIN_CATCH_UP_MS = 250;
-/** For this long after the tunnel was behind or a message was dropped, the filter allows no time to catch up. */
+/** For this long after the tunnel was behind or a message was dropped, the filter drops unreliable messages whenever the queue is long. */
 const STRICT_MS = 5000;
 /** How long a decision to send or drop unreliable messages lasts, so that the messages of one tick pass or are dropped together. */
 const VERDICT_MS = 20;
@@ -29,7 +29,7 @@ export class StaleFilter {
   #queued = 0;
   #confirmed = 0;
   #deliveries = new Deliveries();
-  /** The number of bytes that the node has confirmed within the time that a message may take. */
+  /** The bytes that the node has confirmed in the last round trip plus MAX_WAIT_MS and PROBE_MS. More unconfirmed ones are a long queue. */
   #capacity = 0;
   #wantsHeartbeat = false;
   #nextCheck = 0;
@@ -55,8 +55,8 @@ export class StaleFilter {
   }
 
   /**
-   * Whether the tunnel should end its batch with a heartbeat: there was an unreliable message since the last one, and PROBE_BYTES and
-   * PROBE_MS have passed.
+   * Whether the tunnel should end its batch with a heartbeat. Since the last heartbeat, there must have been an unreliable message,
+   * PROBE_BYTES must have been queued, and PROBE_MS must have passed.
    */
   get needsHeartbeat() {
     return this.#wantsHeartbeat && this.#queued - this.#last.offset >= PROBE_BYTES && performance.now() - this.#last.at >= PROBE_MS;
@@ -66,7 +66,7 @@ export class StaleFilter {
     this.#last = { at: performance.now(), offset: this.#queued };
     this.#heartbeats.push({ ...this.#last, alone: !this.#heartbeats.length });
     this.#wantsHeartbeat = false;
-    // If the tunnel is behind, allow no time to catch up for STRICT_MS. Check that now instead of at the next message, because a late
+    // If the tunnel is behind, let `drops` drop messages for STRICT_MS. Check that now instead of at the next message, because a late
     // answer may end the lease, and rooms send nothing without a lease.
     if (this.#isBehind()) this.#strictUntil = this.#last.at + STRICT_MS;
   }

@@ -38,9 +38,9 @@ export class Deliveries {
 
 /** The size of a response's unacknowledged messages at which the backend waits, unless the window has grown. */
 const RESPONSE_WINDOW = 512 << 10;
-/** The limit for what all responses of a tunnel have in flight beyond RESPONSE_WINDOW. */
+/** The most bytes that all HTTP responses of a tunnel together may have in flight beyond their own RESPONSE_WINDOW. */
 const MAX_BORROWED = 8 << 20;
-/** What a message costs in a window that can grow, in addition to its size. */
+/** The bytes that each message counts in addition to its size, in a window that can grow. */
 const MESSAGE_COST = 64;
 /** The bytes that a response may have in flight before they count against MAX_BORROWED. It allows for one message beyond the window. */
 const FREE = RESPONSE_WINDOW + (32 << 10) + MESSAGE_COST;
