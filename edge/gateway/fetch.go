@@ -10,8 +10,9 @@ import (
 
 // This file applies the rules of /room/ to a fetch, which is a request from one room to another through the tunnel.
 
-// HeadOfFetch returns the request head that the target room's backend receives for a fetch: a server's request to localhost, without the
-// headers that /room/ withholds. It returns a Problem for a path with a dot segment or an invalid escape, and for CONNECT and TRACE.
+// HeadOfFetch returns the request head that the target room's backend receives for a fetch. The head has the flag wire.RequestServer and
+// the Host localhost, and lacks the headers that /room/ withholds. It returns a Problem instead for a path with a dot segment or an invalid
+// escape, and for CONNECT and TRACE.
 func HeadOfFetch(q *wire.FetchRequest) (wire.RequestHead, *Problem) {
 	path, _, _ := bytes.Cut(q.Target, []byte("?"))
 	if !isPlainPath(string(path), false) {

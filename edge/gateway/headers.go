@@ -18,8 +18,8 @@ const consoleCookie = "trunkline_console"
 // nameBuffer holds a header name that fold has normalized. It is longer than every name that this file compares with.
 type nameBuffer [40]byte
 
-// fold writes a header's name into the buffer in lower case, with hyphens for all punctuation, and returns up to 40 bytes of it. CGI and
-// its successors conflate names that differ only in these ways.
+// fold normalizes a header's name in b, and returns the result: its first 40 bytes in lower case, with hyphens for all punctuation. CGI and
+// its successors conflate names that differ only in case or punctuation.
 func (b *nameBuffer) fold(name string) []byte {
 	folded := b[:min(len(name), len(b))]
 	for i := range folded {

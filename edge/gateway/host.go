@@ -8,7 +8,7 @@ import (
 )
 
 // host returns the Host header that the backend gets: the client's on an app's own host, else a name of the cluster if it has one, else the
-// client's. Servers build links from it, so it is trusted only if it leads to the app, the cluster or local, the node's own address.
+// client's. Servers build links from it, so trusted is true only if it leads to the app, the cluster or the node's own address, local.
 func (c *Call) host(local netip.Addr) (host string, trusted bool) {
 	host = c.request.Host
 	name := hostroute.HostOf(host)

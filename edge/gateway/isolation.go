@@ -54,8 +54,8 @@ func withoutClearingCookies(types string) string {
 // isolate sets the headers that protect a final response of a room's host: they limit which pages may frame it, keep it out of shared
 // caches, and hide it from other origins if the login has come from the cookie.
 func (c *Call) isolate(header http.Header, status uint16) {
-	// Add to a 304 response only the headers that it already has. They replace the cached ones, so the node's value alone would erase the
-	// server's value.
+	// In a 304 response, change only the headers that the room's server has sent. A 304's headers replace the cached ones, so a header with
+	// only the node's value would erase the server's cached value.
 	mayAdd := func(name string) bool { return status != http.StatusNotModified || header[name] != nil }
 	if mayAdd("Content-Security-Policy") {
 		header.Add("Content-Security-Policy", framingPolicy(header, c.Route.FrameAncestors)) // browsers enforce each policy by itself

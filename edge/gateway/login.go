@@ -36,9 +36,10 @@ var (
 	tooLargeForCookie = BadRequest(fmt.Sprintf("The token exceeds the %d bytes that fit into a cookie. Put less data in it.", maxCookieToken))
 )
 
-// takeLogin finds the token of a request to a room's own host: in the URL, else in Authorization, else in the login cookie. It skips values
-// in the first two that are no JWT for an app, because the room's server may have tokens of its own. If a browser follows a link with a
-// token, it sets c.LoginURL. It refuses a request without a token. Another origin can use the cookie only by a link or an allowed frame.
+// takeLogin sets c.Token for a request to a room's own host: from the URL, else from Authorization, else from the login cookie. It skips
+// values in the first two that are no JWT for an app, because the room's server may have tokens of its own. If a browser follows a link
+// with a token, it also sets c.LoginURL. It returns a Problem if there is no token, or if a page of another origin would use the cookie
+// other than by a link or an allowed frame.
 func (c *Call) takeLogin() *Problem {
 	header := c.request.Header
 	page := visit{c.request, c.From.Secure}
@@ -115,8 +116,8 @@ func hasNodeToken(url string) bool {
 	return slices.ContainsFunc(strings.FieldsFunc(query, func(c rune) bool { return strings.ContainsRune("?&;=#", c) }), isNodeToken)
 }
 
-// loginOf returns the value of the login cookie, or of the first one with a JWT for an app if there are several. It matches the name
-// case-sensitively, because older browsers let other hosts set a cookie whose name differs only in case.
+// loginOf returns the value of the login cookie, or "". Of several, it takes the first with a JWT for an app, or else the last. It matches
+// the name case-sensitively, because older browsers let other hosts set a cookie whose name differs only in case.
 func loginOf(cookieHeaders []string) (token string) {
 	for _, line := range cookieHeaders {
 		for pair := range strings.SplitSeq(line, ";") {

@@ -105,7 +105,7 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 
 var sandbox, noSniff, byAuthorization = []string{"sandbox"}, []string{"nosniff"}, []string{"Authorization"}
 
-// addShared adds values to the header with a canonical name. If the header is new, it stores the slice itself, and so allocates nothing.
+// addShared appends values to a header of dst, whose name must be canonical. A new header shares the slice, which saves an allocation.
 func addShared(dst http.Header, name string, values []string) {
 	if own := dst[name]; own != nil {
 		values = append(own, values...)
@@ -128,8 +128,8 @@ func (c *Call) withToken(location string, status uint16) string {
 	return target + separator + "token=" + c.Token + location[len(target):]
 }
 
-// staysOnSite reports whether every client resolves a redirect's location to a URL of the same host at which the node checks and removes
-// the token.
+// staysOnSite reports whether a redirect's location may get the token. Every client must resolve it to the same host, without losing TLS,
+// and to a path at which the node checks and removes the token: any path on an app's host, and otherwise one under /room/.
 func (c *Call) staysOnSite(reference string) bool {
 	reference, _, _ = strings.Cut(strings.TrimLeft(reference, " "), "?")
 	u, err := url.Parse(reference)

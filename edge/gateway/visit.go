@@ -27,8 +27,8 @@ func (v visit) followsLink() bool {
 
 func (v visit) navigates() bool { return v.Header.Get("Sec-Fetch-Mode") == "navigate" }
 
-// keepsSecureCookies reports whether the browser will accept a Secure cookie. It also recognizes TLS that an unknown proxy has terminated,
-// because browsers send Sec-Fetch-Site only to URLs that they consider secure.
+// keepsSecureCookies reports whether the browser will accept a Secure cookie: over TLS, or on a host under .localhost. Sec-Fetch-Site
+// reveals TLS that an unknown proxy has terminated, because browsers send that header only to URLs that they consider secure.
 func (v visit) keepsSecureCookies() bool {
 	return v.secure || v.Header["Sec-Fetch-Site"] != nil || strings.HasSuffix(hostroute.HostOf(v.Host), ".localhost")
 }
@@ -58,8 +58,8 @@ func (v visit) isOwnOrigin(origin string) bool {
 	return false
 }
 
-// opensTab reports whether the user will see the response as a top-level page. A navigation that the room's service worker forwards
-// has the destination "empty", and a prefetch has the header Sec-Purpose.
+// opensTab reports whether a request is a GET whose response the user will see as a top-level page. That includes a navigation that the
+// room's service worker forwards (destination "empty"), but not a prefetch (header Sec-Purpose).
 func (v visit) opensTab() bool {
 	destination := v.Header.Get("Sec-Fetch-Dest")
 	isPage := destination == "document" || destination == "empty"
