@@ -52,7 +52,7 @@ type Node struct {
 	server    Server
 }
 
-// NewNode returns a Node with a new fake router and an empty log, which has yet to be started.
+// NewNode returns a Node with a new fake router and an empty log. It runs no server until Start is called.
 func NewNode(t testing.TB) *Node { return &Node{T: t, Router: NewRouter(), Log: &testenv.Buffer{}} }
 
 // Logger returns a logger that writes to n.Log and to standard error.
@@ -75,7 +75,7 @@ func (n *Node) Loops() *loop.Group {
 // Policy is an entrance.AppPolicy for tests that allows every app, with messages of up to 1 MiB.
 func Policy(app wire.AppID) (allowed bool, maxMessage int) { return !app.IsZero(), 1 << 20 }
 
-// EchoBody answers an ordinary request with its body.
+// EchoBody is an HTTP handler that answers a request with the request's own body.
 func EchoBody(w http.ResponseWriter, r *http.Request) {
 	b, _ := io.ReadAll(r.Body)
 	_, _ = w.Write(b)
@@ -197,7 +197,8 @@ func (c *RawHTTP) ExpectEnd() {
 	}
 }
 
-// Request sends POST /status with extra headers on a connection, and returns the response's body. The test fails if the response closes it.
+// Request sends POST /status with extra headers on c, and returns the response's body. The test fails unless the response keeps the
+// connection open.
 func (n *Node) Request(c net.Conn, headers ...string) string {
 	n.T.Helper()
 	_, _ = fmt.Fprintf(c, "POST /status HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n%s\r\n{}", strings.Join(headers, ""))

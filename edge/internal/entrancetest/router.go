@@ -164,7 +164,7 @@ func (s *Session) NextMessage(t testing.TB) string {
 	return testenv.Receive(t, s.Got, "no message arrived")
 }
 
-// AwaitLeave waits for the end of the session or the attempt.
+// AwaitLeave waits until the server has left the session or canceled the request's attempt. The test fails if that does not happen.
 func (s *Session) AwaitLeave(t *testing.T) {
 	t.Helper()
 	testenv.Receive(t, s.Gone, "Session.Leave was not called")

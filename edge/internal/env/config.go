@@ -26,9 +26,9 @@ type Config struct {
 	TunnelStall time.Duration
 	// WaitForDebugger keeps the tunnel of a silent native backend open, until another backend of the app attaches.
 	WaitForDebugger bool
-	// NameCrashesOnly makes the node report which handlers were running in a crash, without postponing or refusing any call.
+	// NameCrashesOnly makes the node only report which handlers were running in a backend's crash. It postpones or refuses no handler call.
 	NameCrashesOnly bool
-	// FollowAfter is how long most of a room's users must be in another region before the room follows them.
+	// FollowAfter is how long two thirds of a room's users must be in another region before the room moves to a backend there.
 	FollowAfter time.Duration
 	// AcceptWait is how long the node waits for a native backend to accept a new room.
 	AcceptWait time.Duration

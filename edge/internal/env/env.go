@@ -43,7 +43,7 @@ type Env struct {
 
 	// Draining is set while the node rejects new clients and tunnels.
 	Draining atomic.Bool
-	// Stopping is set in the last step of a shutdown. From then on, backends keep their rooms without a tunnel.
+	// Stopping is set in the last step of a shutdown. From then on, a lost tunnel starts no grace period, so its backend keeps its rooms.
 	Stopping atomic.Bool
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)

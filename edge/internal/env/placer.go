@@ -18,7 +18,8 @@ type Placer interface {
 	// Barrier blocks until the cluster has a leader that can commit changes, or until ctx ends.
 	Barrier(ctx context.Context) error
 
-	// Create chooses an ID and a backend for a new room, and commits its row. The row is pending below placement.FinalCreateLevel.
+	// Create chooses an ID and a backend for a new room, and commits its row. While the cluster's feature level is below
+	// placement.FinalCreateLevel, the row is pending until the backend accepts the room.
 	Create(ctx context.Context, q placement.CreateRequest) (placement.Placed, error)
 	// Place chooses a backend for a room that is not in the table or has lost its backend, commits that choice, and returns the room's row.
 	Place(ctx context.Context, q placement.PlaceRequest) (placement.Row, error)
@@ -27,9 +28,9 @@ type Placer interface {
 	Confirm(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Remove(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Release(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
-	// Abandon removes the row and the reminder of a room whose create has failed. It needs placement.FinalCreateLevel.
+	// Abandon removes the row and the reminder of a room whose create has failed. It needs the feature level placement.FinalCreateLevel.
 	Abandon(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
-	// SetHomes changes the homes of rooms. It needs placement.HomesLevel.
+	// SetHomes changes the home regions of rooms. It needs the feature level placement.HomesLevel.
 	SetHomes(ctx context.Context, changes []placement.SetHome) error
 	// RequireVersion records that a client requires the version of the room's backend.
 	RequireVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
@@ -39,9 +40,9 @@ type Placer interface {
 	ReleaseAttached(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen) error
 	// ReportFailure tells all nodes that a handler of the room has failed. It changes no row.
 	ReportFailure(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, handler wire.Handler) error
-	// PinReminder makes the room's reminder due at once, if the row has the given epoch. It always commits.
+	// PinReminder makes the room's reminder due at once, if the row has the given epoch. It commits even if the reminder is already due.
 	PinReminder(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
-	// Rest is like ReleaseAttached, and also sets the room's reminder, or removes it if times is zero.
+	// Rest is like ReleaseAttached, and also sets the room's reminder to the given alarm and retry times, or removes it if both are zero.
 	Rest(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, times placement.RestTimes) error
 	// Transfer assigns a room to another backend, after its live backend has released the room in generation gen.
 	Transfer(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error
@@ -50,7 +51,7 @@ type Placer interface {
 
 	// Register records in the table that a backend has attached to this node, and returns the result of that registration.
 	Register(ctx context.Context, q placement.RegisterRequest) (placement.Attached, error)
-	// FillStore records the store of a backend that has registered below placement.MemosLevel.
+	// FillStore records the store ID of a backend that registered while the feature level was below placement.MemosLevel.
 	FillStore(ctx context.Context, id wire.BackendID, store wire.StoreID) error
 	// EndBackend marks a backend as gone so that its rooms can move, unless the backend has reattached since generation gen.
 	EndBackend(ctx context.Context, id wire.BackendID, gen wire.Gen, reason placement.EndReason) error

@@ -13,8 +13,8 @@ func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, 
 	e.ReportProposal(command, app, err, "room", id.String())
 }
 
-// ReportProposal logs why a change of the table was not applied. A failure is counted, and logged as a warning at a limited rate. An error
-// that a healthy cluster has too is only logged at debug level. attrs describe the subject of the change.
+// ReportProposal logs why a change of the table was not applied. An expected error (see isOrdinary) is logged at debug level. Any other is
+// counted, and logged as a warning at a limited rate. attrs are log attributes that describe the subject of the change.
 func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ...any) {
 	attrs = append([]any{"command", command, "app", app.String(), "err", err}, attrs...)
 	failed := e.CountFailedProposal(err)
@@ -32,7 +32,7 @@ func (e *Env) ReportProposal(command string, app wire.AppID, err error, attrs ..
 }
 
 // CountFailedProposal counts a proposal's error in Stats.ProposalsFailed, and returns true. It counts nothing and returns false if the
-// router has stopped, or if a healthy cluster has such errors too.
+// router has stopped, or if the error is expected even in a healthy cluster.
 func (e *Env) CountFailedProposal(err error) bool {
 	if e.Stopped() || isOrdinary(err) {
 		return false

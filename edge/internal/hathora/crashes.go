@@ -63,8 +63,8 @@ func (c *crashLog) RoomsEnd(id wire.AppID) bool {
 	return app.Settings.RoomsEndWithBackend || crashes >= maxCrashes
 }
 
-// rulesOut reports whether a room that the backend may not have would probably crash it: either the room was removed for recent crashes,
-// or the app has had maxCrashes of them. The app's count does not apply to a backend that has already loaded a room.
+// rulesOut reports whether a room that the backend might lack would probably crash it: either the room was removed for recent crashes, or
+// the app's backends have crashed maxCrashes times. The app's count does not apply to a backend that has already loaded a room.
 func (c *crashLog) rulesOut(key room.Key, hasLoaded bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,9 +101,9 @@ func (c *crashLog) forget(app wire.AppID) {
 	c.apps.Take(app)
 }
 
-// recordCrash is called when the backend has closed its tunnel. It counts a crash for the app if the backend has just got a frame for an
-// unknown room, and otherwise clears the app's count. It also counts one for each unknown room that the backend was taking over, and for
-// the one that it began to load last. It removes a room that had started loading and was also involved in an earlier crash.
+// recordCrash is called when the backend has closed its tunnel. If the backend has just got a frame for an unknown room, which is one that
+// it might lack, recordCrash counts a crash for the app, and otherwise clears the app's count. It also counts a crash for each unknown room
+// that the backend was taking over, or began to load last. It removes such a room if its load had started and this is not its first crash.
 func (d *driver) recordCrash() {
 	crashes := d.crashes
 	app := d.process.App

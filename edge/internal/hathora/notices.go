@@ -46,8 +46,8 @@ type syncKey struct {
 	owner.TunnelID
 }
 
-// Peers tells which other nodes exist, flushes the flow to a backend, sends notices to those nodes, and waits for them. *bridge.Bridge
-// implements it.
+// Peers is the interface through which this package reaches other nodes: it tells which exist, flushes the flow to a backend on one, sends
+// them notices, and waits for them. *bridge.Bridge implements it.
 type Peers interface {
 	IsPeer(node wire.LeaseID) bool
 	IsOnlyNode() bool

@@ -95,8 +95,9 @@ func (r *roomDriver) Stop() {
 	r.downlink.End()
 }
 
-// startLoad begins a room's load on the backend, for its first session. The other users are announced after the load, or after loadTimeout.
-// A room that was in one crash first waits for its turn to load alone. A room that must not reach this backend is removed instead.
+// startLoad begins a room's load on the backend, by announcing the user of its first session. The other users are announced after the load,
+// or after loadTimeout. If one backend has died while loading the room, the room first waits for its turn to load alone. A room that must
+// not reach this backend is removed instead.
 func (r *roomDriver) startLoad(first *owner.HostedSession) {
 	d := r.d
 	l := &roomLoad{takeover: first.Returns(), done: make(chan struct{})}

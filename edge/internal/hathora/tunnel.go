@@ -72,8 +72,8 @@ func (d *driver) Confirmed() {
 		time.Sleep(greetingPause)
 	}
 
-	// Store the tunnel's generation. If one was skipped, the backend comes from another node, so count all current rows as rooms that it still
-	// has: that node would otherwise have marked it as gone. A backend that returns to the same node may have restarted.
+	// Store the tunnel's generation. A gap in the generations means that the backend comes from another node. It then still has all its
+	// current rooms, or that node would have marked it as gone. A backend that returns to the same node may have restarted.
 	gen := uint32(d.tunnel.Gen)
 	lastGen := d.backend.lastGen.Swap(gen)
 	if gen > lastGen+1 {
@@ -126,7 +126,8 @@ func (d *driver) knows(id wire.RoomID) bool {
 	return ok
 }
 
-// addKnown adds a room to the set of those that the backend has. Each time the set has doubled, it drops those that have left the backend.
+// addKnown adds a room to the set of rooms that the backend has. Each time the set has doubled, addKnown first drops the rooms that the
+// table no longer assigns to the backend.
 func (d *driver) addKnown(id wire.RoomID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
