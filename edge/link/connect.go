@@ -17,9 +17,9 @@ import (
 // it has ended or the main stream has lost its connection, or a connection has ended without delivering a record.
 var errAbandoned = errors.New("dial abandoned")
 
-// dialLoop keeps an outgoing stream connected until it ends or is retired, and replaces the connection of a stalled link. It retries failed
-// dials with exponential backoff, which also follows a connection that delivers no record. It ends the stream if the peer cannot resume it
-// or holds another lease.
+// dialLoop keeps an outgoing stream connected until it ends or is retired, and replaces the connection of a stalled link. It backs off
+// exponentially after a failed dial, and after a connection that ends without delivering a record. It ends the stream if the peer cannot
+// resume it or holds another lease.
 func (s *stream) dialLoop(ctx context.Context) {
 	pause := s.links.cfg.Redial
 	for s.endError() == nil && !s.retired.Load() && ctx.Err() == nil {
@@ -55,8 +55,8 @@ func (s *stream) dialLoop(ctx context.Context) {
 	}
 }
 
-// replaceConn resumes a stalled link's main stream on the newly dialed connection nc, and closes nc if that fails. It first closes the
-// connections of all the link's streams, unless the peer has sent anything on them meanwhile.
+// replaceConn resumes a stalled link's main stream on the newly dialed connection nc, and closes nc if that fails. If the link is still
+// silent, it first closes the connections of the extra streams too, so that they follow to the new network path.
 func (s *stream) replaceConn(ctx context.Context, nc net.Conn) error {
 	s.link.dropSilentConnections()
 	err := s.dial(ctx, func(context.Context, wire.LeaseID) (net.Conn, error) { return nc, nil })

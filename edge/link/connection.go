@@ -63,8 +63,8 @@ func (cs *connState) install(c *connection) {
 	cs.isUp.Store(true)
 }
 
-// drop marks the stream as disconnected if c is its current connection, wakes those who wait for that, and reports whether it was. It does
-// not close the socket. Dropping an older connection does nothing.
+// drop marks the stream as disconnected, wakes those who wait for that, and returns true, if c is the stream's current connection. For an
+// older connection, it only returns false. It never closes the socket.
 func (cs *connState) drop(c *connection) (wasCurrent bool) {
 	if cs.current != c {
 		return false

@@ -184,7 +184,7 @@ func (l *link) openFlow(backend wire.BackendID, gen wire.Gen, receiver Receiver)
 	return f
 }
 
-// remove takes a flow off the link's list and detaches its receiver, without telling the peer. It returns false if it was already removed.
+// remove takes a flow off the link's list and detaches its receiver, without telling the peer. It returns false if the flow is not listed.
 func (l *link) remove(f *Flow) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -210,7 +210,7 @@ func (f *Flow) sendClosed(reason byte) {
 	_ = f.sendItem(itemClosed, []byte{reason}) // a failed stream ends all flows anyway
 }
 
-// sendNotice sends a notice on the link's main stream, in order with all frames of the flows to a backend on any stream.
+// sendNotice sends a notice on the link's main stream, in order with the frames of the given backend's flows, whichever stream they use.
 func (l *link) sendNotice(backend wire.BackendID, body []byte) error {
 	defer l.s.itemQueued()
 	l.lanes.mu.Lock()

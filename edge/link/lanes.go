@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// This file chooses the lane for each frame, which is one of a link's parallel streams. It also keeps the frames of a room (a strand) in
+// This file chooses a lane, which is one of a link's parallel streams, for each frame. It also keeps the frames of a room (a strand) in
 // order when they move to another lane.
 
 // laneID identifies a stream within its link. The dialer chooses it at random.
@@ -122,8 +122,8 @@ func (ls *lanes) use(f *Flow, number uint32, n int) *strand {
 	return st
 }
 
-// raiseWeight marks a room's strand as busy or heavy, and asks for the additional stream that it then needs. For a heavy strand it also
-// moves other rooms off its stream. Only lanes.review lowers a weight.
+// raiseWeight marks a room's strand as busy or heavy, and asks for the additional stream that the strand then needs. It also moves other
+// rooms off the stream of a heavy strand. Only lanes.review lowers a weight.
 func (ls *lanes) raiseWeight(st *strand, weight int) {
 	if st.weight == quietWeight {
 		ls.pool.busy++
@@ -135,8 +135,8 @@ func (ls *lanes) raiseWeight(st *strand, weight int) {
 	ls.demandChanged()
 }
 
-// activate lists a room's strand that starts to send as active and quiet, assigns it the link's least used stream, and asks for more
-// streams if needed. A strand with unacknowledged frames keeps its former stream, because a new one would have to wait for those frames.
+// activate adds a room's strand that starts to send to the active list, with the lowest weight. It assigns it the least used stream, and
+// asks for more streams if needed. A strand with unacknowledged frames keeps its former stream, because a new one would wait for them.
 func (ls *lanes) activate(st *strand) {
 	to := ls.leastUsed()
 	for _, former := range ls.list {
@@ -162,8 +162,8 @@ func (ls *lanes) leastUsed() *lane {
 	return best
 }
 
-// balance moves rooms to the link's least used stream if they would share it with less load. Light rooms move first, so that a heavy one
-// can stay. A room does not leave a disconnected stream, because the new stream would have to wait for the disconnected one.
+// balance moves each room to the link's least used stream if that stream, even with the room, has less load than the room's current one.
+// Light rooms move first, so that a heavy one can stay. No room leaves a disconnected stream, because the new stream would wait for it.
 func (ls *lanes) balance() {
 	best := ls.leastUsed()
 	for _, weight := range [...]int{quietWeight, busyWeight, heavyWeight} {

@@ -32,7 +32,7 @@ func (m *ringMemory) open(budget *memory.Budget, ring int, evict func()) {
 
 func (m *ringMemory) close() { _ = m.account.Close() }
 
-// excess returns by how much the link's unacknowledged bytes exceed the number that it may have without pausing a sender.
+// excess returns the link's unacknowledged bytes minus the number that it may have without pausing a sender. The result may be negative.
 func (m *ringMemory) excess() int { return int(m.unacked.Load() - m.allowance.Load()) }
 
 // review lowers the limit on the link's unacknowledged bytes to scarceAllowance while half of the budget is in use, and otherwise

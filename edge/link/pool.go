@@ -212,7 +212,8 @@ func (ls *lanes) connected(s *stream, roundTrip time.Duration) {
 	ls.lanesChanged()
 }
 
-// lowerRoundTrip replaces the link's recorded round trip with a sample below three quarters of it. A busy machine may have inflated it.
+// lowerRoundTrip replaces the link's recorded round trip with a new sample, if the sample is less than three quarters as long. A busy
+// machine may have inflated the recorded value.
 func (ls *lanes) lowerRoundTrip(sample time.Duration) {
 	if sample > 0 && sample < ls.roundTrip*3/4 {
 		ls.setRoundTrip(sample)

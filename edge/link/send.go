@@ -126,9 +126,9 @@ func (f *Flow) Pending() int {
 	return n
 }
 
-// backlog returns the byte count by which Flow.Pending pauses senders. With one stream, that is mainly its unsent bytes. With several, it
-// is only the unacknowledged bytes above the link's memory allowance: one stream's unsent bytes must not pause the rooms on the others,
-// and each room's credit already limits its own.
+// backlog returns the byte count by which Flow.Pending pauses senders. With one stream, that is its unsent bytes or, if they are more, the
+// unacknowledged bytes above the link's memory allowance, plus the bytes about to be queued. With several, only the bytes above the
+// allowance count: one stream's unsent bytes must not pause the rooms on the others, and each room's credit already limits its own.
 func (l *link) backlog() int {
 	if l.lanes.several.Load() {
 		return max(l.memory.excess(), 0)

@@ -76,7 +76,7 @@ func (s *sender) resume(peerReceived uint64) error {
 	return nil
 }
 
-// shrink frees the ring's buffer if it is empty and idle, or reduces one that is far too large, and lowers the memory charge to match.
+// shrink frees an empty ring's buffer if idle is set, or reduces a buffer that is far too large, and lowers the memory charge to match.
 func (s *sender) shrink(idle bool) {
 	s.ring.shrink(idle)
 	s.publish()

@@ -18,7 +18,7 @@ const (
 	maxLanes = 56
 	// maxNodeDials is the most extra link streams that a node dials at once, and in one second.
 	maxNodeDials = 128
-	// maxPeerDials is the most extra streams dialed to one peer at once, and in one second. Its port allows 64 handshakes per address.
+	// maxPeerDials is the most extra streams dialed to one peer at once, and in one second. A node's port allows 64 handshakes per address.
 	maxPeerDials = 48
 )
 

@@ -15,7 +15,8 @@ import (
 const (
 	// maxSendWait is how long bytes may wait in the ring or the kernel before the stream takes no more unreliable frames.
 	maxSendWait = 100 * time.Millisecond
-	// maxAckWait is how late an acknowledgement may be before the stream refuses unreliable frames. It reveals remote queues, as in a relay.
+	// maxAckWait is how much later than usual an acknowledgement may be before the stream drops unreliable frames. Such a delay reveals
+	// queues beyond this machine, as in a relay.
 	maxAckWait = 500 * time.Millisecond
 	// ackExcuse is the number of received bytes after which the wait for an acknowledgement restarts. An acknowledgement queues behind
 	// the peer's own data, and is then late although this direction is not congested.
@@ -23,7 +24,7 @@ const (
 )
 
 // lag decides whether a stream is too far behind to take unreliable frames. It marks two recent positions in the stream, and measures how
-// long the one takes to be sent and the other to be acknowledged.
+// long the bytes before the first take to be sent, and how long those before the second take to be acknowledged.
 type lag struct {
 	toSend, toAck landmark // each moves to the stream's end once it is passed in time; zero before the first check
 	received      uint64   // the number of bytes that the stream had received at toAck.at
