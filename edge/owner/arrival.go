@@ -28,7 +28,7 @@ const (
 var (
 	// ErrTargetSilent means that the target of a move has not replied to a heartbeat.
 	ErrTargetSilent = errors.New("the target backend does not respond, so the room stays; see that backend's log, or choose another")
-	// ErrArrivalTimeout means that the target of a move is still loading the room.
+	// ErrArrivalTimeout means that the target of a move has not loaded the room within arrivalTimeout.
 	ErrArrivalTimeout = fmt.Errorf("the target has not loaded it within %v", arrivalTimeout)
 
 	errStoreSilent  = errors.New("the target backend gets no answer from its store")
@@ -158,8 +158,8 @@ func (mv *mover) noteLoaded(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// noteRefused fails the wait of any move to a backend that has refused to load the room. It returns the refusal: its code and reason, and
-// whether the room has moved there although no backend has ever loaded it.
+// noteRefused handles a backend's refusal to load a room. If the room has just moved there, AwaitArrival fails. noteRefused returns the
+// refusal's code and reason, and whether the room has moved there although no backend has ever loaded it.
 func (mv *mover) noteRefused(t *Tunnel, id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) *refusal {
 	why := &refusal{code: code, reason: cmp.Or(string(reason), code.Reason())}
 	why.unproven = mv.arrivals.isUnproven(arrivalKey{t.key(id), t.Backend})

@@ -53,8 +53,8 @@ func (x *byAcks) resumed(info *tunnel.Session, messages *delivery.ToBackend, tur
 }
 
 // awaitTurn lets only one message that may have crashed earlier backends reach the backend at a time. It does not block: it returns nil if
-// message seq may be sent now, and otherwise a channel that is closed when the message gets its turn. The wait also ends, without the
-// turn, after Config.Hold or with the tunnel.
+// message seq may be sent now, and otherwise a channel that is closed when the caller should ask again. After Config.Hold, or once the
+// tunnel has ended, the result is nil even if the message has not got its turn.
 func (x *byAcks) awaitTurn(turn *suspectTurn, seq uint64) <-chan struct{} {
 	if turn.wait == nil || turn.wait.seq != seq {
 		ready := make(chan struct{})

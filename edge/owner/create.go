@@ -22,8 +22,8 @@ type CreateReply struct {
 	Reason string    // the backend's text for the creator; only with wire.CodeUnknownKind or an agent's refusal
 }
 
-// replyOf returns the result of a create that the backend has refused. It keeps the code and reason of wire.CodeUnknownKind and an agent's
-// refusals. Any other becomes wire.CodeTryLater: its code could be mistaken for the node's own, and its reason is not for the creator.
+// replyOf returns the result of a create that the backend has refused. wire.CodeUnknownKind and an agent's refusals keep their code and
+// reason. Any other refusal becomes wire.CodeTryLater: its code could be mistaken for the node's, and its reason is not for the creator.
 func replyOf(code wire.Code, reason []byte) CreateReply {
 	if code == wire.CodeUnknownKind || code.IsAgentRefusal() {
 		return CreateReply{code, string(reason)}

@@ -31,9 +31,9 @@ type failure struct {
 	handler wire.Handler
 }
 
-// propose commits a handler's failure in the background, and reports whether it has started a proposal. It skips a recent repeat, a room
-// that is assigned elsewhere, and everything below placement.FailuresLevel. A room has one proposal at a time, so that a backend cannot
-// cause one commit for each frame.
+// propose commits a handler's failure in the background, and reports whether it has started a proposal. It starts none for a recent repeat,
+// for a room that is assigned elsewhere, or while the feature level is below placement.FailuresLevel. Nor does it while the room has
+// another proposal in flight, so that a backend cannot cause one commit for each frame.
 func (r *failureReports) propose(failed failure) (isNews bool) {
 	c := r.conn
 	if c.env.Table.Level() < placement.FailuresLevel || !c.isAssigned(failed.room, failed.epoch) {

@@ -137,7 +137,7 @@ func (r *fetchRelay) find(id uint64) *relayedFetch {
 	return r.open[id]
 }
 
-// reserve charges size bytes to a fetch, unless the tunnel's fetches would then exceed maxOpenFetches.
+// reserve charges size bytes to a fetch. If the tunnel's fetches would then exceed maxOpenFetches, it charges nothing and returns false.
 func (r *fetchRelay) reserve(fetch *relayedFetch, size int) (reserved bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

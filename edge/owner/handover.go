@@ -31,15 +31,15 @@ var (
 	ErrOtherStore = errors.New("the room would lose its state; give all backends of the app the same store, or use --discard-state")
 )
 
-// Handover announces a moving room to the owner node of its next backend. It carries each client's last handled message, what that backend
-// must have and prove, the backends that the room has tried, and where the room returns if it is refused.
+// Handover is the message that announces a moving room to the owner node of its next backend. It has each client's last handled message,
+// the store and the probes required of that backend, the backends that the room has tried, and where the room returns if it is refused.
 type Handover struct {
 	room.Key
 	To      wire.BackendID
 	Store   wire.StoreID // the store that the next backend must have, or 0
 	Handled []tunnel.Handled
 	Probe   bool // the room still runs, and moves only if ProbeTarget succeeds
-	// ProbesStore means that ProbeStore must succeed too, because the move would rewind the room.
+	// ProbesStore means that ProbeStore must succeed too, because the room would lose its uncommitted changes in the move.
 	ProbesStore bool `json:",omitempty"`
 	// Tried lists the backends that have failed to load or commit the room.
 	Tried []wire.BackendID `json:",omitempty"`

@@ -25,7 +25,7 @@ type HostedRoom struct {
 	ended         atomic.Bool  // End has run, so neither the room nor the backend refers to the HostedRoom; never cleared
 	requestPauses atomic.Int32 // the room opens no request while it is above 0; only a requestWaiter changes it
 
-	// The room's lock guards the other fields. These three are set together, and are nil while the sessions are paused.
+	// The room's lock guards the other fields. tunnel, downlink and driver are set together, and are nil while the sessions are paused.
 	tunnel   *Tunnel        // differs from the backend's current one only until the room has reconciled
 	downlink *room.Downlink // the room's frames on that tunnel
 	driver   RoomDriver     // opens the sessions on that tunnel
@@ -83,7 +83,8 @@ func (h *HostedRoom) Stale(row room.Row) bool {
 	return !row.Assigns(h.backend.id, h.epoch) || row.Node != h.owner.env.Node && h.backend.tunnel.Load() == nil
 }
 
-// Idle reports whether the hosted room is unused: it has no sessions or local path, is not loading, moving or saving, and does not linger.
+// Idle reports whether the hosted room is unused: it has no sessions or local path, is not loading, moving or saving, and is not kept for a
+// recent request (Room.Lingers).
 func (h *HostedRoom) Idle() bool {
 	return len(h.sessions) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer() && !h.room.Lingers()
 }

@@ -30,7 +30,7 @@ type Client interface {
 	ResendToBackend(first uint64)
 	// Gap notifies the client that it may have missed messages.
 	Gap()
-	// Sequence is called with the number of the backend's next message. The backend can resend the messages from first on.
+	// Sequence is called with the numbers of the backend's next message, and of the first one that the backend can still resend.
 	Sequence(next, first uint64)
 	// Kick disconnects the client.
 	Kick(code wire.Code, reason string)

@@ -86,7 +86,7 @@ func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo TunnelID) {
 	l.count++
 }
 
-// Cancel removes the pending notification that tells a backend process that a user has left a room altogether.
+// Cancel removes a backend process's pending notification that all sessions of a user have left a room. Those for single sessions stay.
 func (q *Leaves) Cancel(p Process, id wire.RoomID, user string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -41,7 +41,8 @@ const (
 	refusedRate      = tunnel.ReasonRate
 	refusedDraining  = "draining"
 	refusedNoLease   = "no_lease"
-	// refusedEmptyCluster rejects a returning backend while the cluster may await its restore. This reason lets a native backend retry.
+	// refusedEmptyCluster is the reason for rejecting a returning backend while the cluster has no apps, and may await its restore. A native
+	// backend retries after it.
 	refusedEmptyCluster = "cluster_has_no_apps"
 )
 

@@ -15,7 +15,7 @@ import (
 //     epoch distinguishes their load from any load that an Open still in transit has started.
 //   - If the load's handler has failed, the refusal does not apply to posts, whose senders must try again.
 
-// reasonLoadFailed is what the sender of a post learns instead of the refusal that clients get.
+// reasonLoadFailed is the reason that the sender of a post gets after a failed load handler, instead of the refusal that clients get.
 const reasonLoadFailed = "The room's load handler has failed; see the backend's log"
 
 // loadState records how far a room's load on one tunnel has got in one epoch, and which kind of caller has started it. The lock of its

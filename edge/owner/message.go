@@ -80,8 +80,8 @@ func (s *HostedSession) Ack(seq uint64) {
 	}
 }
 
-// Repeat asks the backend to resend its messages from number first on. Without a tunnel it does nothing, because the next channel starts
-// with the backend's sequence number.
+// Repeat asks the backend to resend its messages from number first on. It does nothing unless the session is open, because the session's
+// next channel starts with the backend's sequence number.
 func (s *HostedSession) Repeat(first uint64) {
 	if h := s.hosted; s.state == sessionOpen {
 		h.downlink.Repeat(s.info, first)

@@ -20,7 +20,7 @@ import (
 const (
 	// drainTimeout is how long a move waits for the last messages from other nodes.
 	drainTimeout = 3 * time.Second
-	// forcedDrainTimeout replaces drainTimeout in a forced move. A room that is stuck takes no more messages.
+	// forcedDrainTimeout replaces drainTimeout in a forced move. It is shorter, because a room that is stuck takes no more messages anyway.
 	forcedDrainTimeout = time.Second
 	// storeTimeout is how long a move waits for the backend to save and release the room.
 	storeTimeout = 10 * time.Second
@@ -41,7 +41,7 @@ var (
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
 )
 
-// ErrOvertaken means that the room has gone to a third backend while its move waited for requests.
+// ErrOvertaken means that, while its move waited for requests, the room has gone to a backend other than the move's target.
 var ErrOvertaken = errors.New("the room has moved to another backend meanwhile; check 'trunkline where' and retry")
 
 // ErrRequestsOpen means that a room stays, because its move would cut a request or a stream.
@@ -59,9 +59,9 @@ type MoveRequest struct {
 	// Force takes the room from a backend that fails to save it, as DiscardState does, and lets ctx cancel the move at any step.
 	// Such a move does not wait for requests.
 	Force bool
-	// CutsNothing makes the move fail with ErrRequestsOpen if a request or a stream outlasts the stop time.
+	// CutsNothing makes the move fail with ErrRequestsOpen if a request or a stream is still open after the backend's stop time.
 	CutsNothing bool `json:",omitempty"`
-	// Trial brings the room back if the target refuses it.
+	// Trial makes the room return to its former backend if the target refuses it.
 	Trial bool `json:",omitempty"`
 }
 
@@ -592,7 +592,7 @@ func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Ha
 	}
 }
 
-// whyCannotSave returns the error for a move from a backend that does not save its rooms: one for an agent, and another for any other.
+// whyCannotSave returns the error for a move from a backend that does not save its rooms: errAgentRoom for an agent, or else errNoSave.
 func whyCannotSave(conn tunnel.Tunnel) error {
 	if conn.Features()&wire.FeatureProxy != 0 {
 		return errAgentRoom

@@ -24,7 +24,7 @@ import (
 //   - A new backend refuses the room in a rollout. The room returns to its former backend (move_trial.go).
 
 const (
-	// maxTriedBackends limits the backends that one room tries within triedTTL.
+	// maxTriedBackends limits the backends that one room tries within triedTTL, including the one on which it has failed first.
 	maxTriedBackends = 4
 	triedTTL         = time.Minute
 	maxTriedRooms    = 100_000
@@ -66,17 +66,17 @@ func (r *refusal) reasonIfNotFound() string {
 	return r.reason
 }
 
-// loadFailed handles a backend's refusal to load a room. It returns a room on trial to its former backend, and after wire.CodeInternal
-// tries to move any other to a healthy one. It reports whether the room moves, in which case its clients learn of the refusal only if the
-// move fails. The caller must hold the room's lock.
+// loadFailed handles a backend's refusal to load a room. A room on trial returns to its former backend. Any other room moves to a healthy
+// backend if possible, but only if the refusal's code is wire.CodeInternal. loadFailed reports whether the room moves, in which case its
+// clients learn of the refusal only if the move fails. The caller must hold the room's lock.
 func (mv *mover) loadFailed(h *HostedRoom, why *refusal) (isLeaving bool) {
 	returns := h.move == nil && mv.isOnTrial(h)
 	if returns {
 		mv.returnFromTrial(h)
 	}
 
-	// Keep the room here if the user's handler has refused it on purpose, which any code other than CodeInternal means. The exception is a
-	// room that is already returning to its former backend in a rollout.
+	// Any code other than CodeInternal means that the user's handler has refused the room on purpose. The room then stays here, unless it is
+	// already returning to its former backend in a rollout.
 	if why.code != wire.CodeInternal && (h.move == nil || !h.move.endsTrial) {
 		return false
 	}
@@ -220,7 +220,7 @@ func (mv *mover) moveByForce(ctx context.Context, f *failureMove, find targetFin
 	return to
 }
 
-// runFailureMove runs the steps of a move that takes a failed room from its backend. They must call moveTo. It then ends the move, and
+// runFailureMove calls steps, which must take a failed room from its backend by calling moveTo. runFailureMove then ends the move, and
 // counts and logs the outcome.
 func (mv *mover) runFailureMove(ctx context.Context, f *failureMove, steps func(context.Context) error) {
 	err := mv.run(f.hosted, f.move, func() error { return steps(ctx) })
@@ -347,8 +347,8 @@ func newTriedBackends(e *env.Env) *triedBackends {
 	return s
 }
 
-// add adds backends to the list that a room has tried, and returns the whole list. ok is false if the node has no space for the entry.
-// Only a new backend renews the entry, so a room that keeps failing tries all backends again after triedTTL.
+// add adds backends to the list that a room has tried, and returns the whole list. ok is false if the node has no space for the list. Its
+// expiry restarts only when it grows, so a room that keeps failing tries all backends again after triedTTL.
 func (s *triedBackends) add(key room.Key, backends ...wire.BackendID) (all []wire.BackendID, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

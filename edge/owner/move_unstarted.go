@@ -50,7 +50,7 @@ type Note struct {
 	Data   []byte // at most tunnel.NoteBurst
 }
 
-// Proof says that a room has started on another backend, after it had failed to start on the backend Failed.
+// Proof is the message that tells the backend Failed, on which a room has failed to start, that the room has started on another backend.
 type Proof struct {
 	room.Key
 	Failed wire.BackendID
