@@ -14,8 +14,8 @@ import (
 )
 
 // Config holds the settings of a node. The flags, environment variables, YAML keys and the tables in docs/reference/configuration.md
-// are derived from its struct tags. A "dev" tag overrides the default for `trunkline dev`. A "zero" tag makes the
-// command line replace 0 with the default, or reject it. MaxMessage and MaxBody are 0 unless they are set.
+// are derived from its struct tags. A "dev" tag overrides the default for `trunkline dev`. The command line replaces a value of 0 with the
+// default if the field's "zero" tag is "default", and rejects it if the tag is "invalid". MaxMessage and MaxBody are 0 unless they are set.
 type Config struct {
 	File string `name:"config" help:"YAML configuration file, with flag names as keys." placeholder:"FILE" group:"Node"`
 
@@ -83,7 +83,8 @@ type Config struct {
 	DeclareAppID         string `name:"declare-app-id" help:"ID of the declared app, or 'dev' for the ID that 'trunkline dev' uses. Default: the SHA-256 hash of the app secret." placeholder:"ID" group:"Apps and tokens"`
 	DeclareAppSecretFile string `help:"File (mode 0600) with the secret of the declared app, of at least 22 characters." placeholder:"FILE" group:"Apps and tokens"`
 
-	// DeclareAppSecret is the alternative to DeclareAppSecretFile. It has no flag, which other users would see in the process list.
+	// DeclareAppSecret holds the secret itself, as the alternative to DeclareAppSecretFile. It comes from an environment variable,
+	// and has no flag, which other users would see in the process list.
 	DeclareAppSecret wire.Secret `kong:"-"`
 
 	declaredApp *declared.App // made by LoadFiles; nil without DeclareApp

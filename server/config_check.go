@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// maxHold is the exclusive upper bound for --hold. It equals the idle timeout of clients.
+	// maxHold is the exclusive upper bound for --hold, the time that clients wait for a backend. It equals the idle timeout of clients.
 	maxHold        = 45 * time.Second
 	maxACMEDomains = 100
 	// maxACMEName is the maximum length of an --acme-domain in bytes. The table limits the length of record names, and
@@ -143,8 +143,8 @@ func (s *Config) checkLimits() error {
 	return nil
 }
 
-// checkTimes enforces the minimums of the token lifetime and the retentions of logins, and has the router's configuration validate its
-// timeouts. A component would reject these durations later, and `config check` must agree with `serve`.
+// checkTimes enforces the minimums of --token-ttl, --login-retention and --nickname-retention, and has the router validate its timeouts,
+// such as --hold. The node's components would reject bad values only when they start, and `config check` must agree with `serve`.
 func (s *Config) checkTimes() error {
 	switch {
 	case s.TokenTTL != 0 && s.TokenTTL.Duration() < time.Second:

@@ -13,8 +13,8 @@ import (
 // maxCrashingRooms is the most crashing rooms of one app that get a metric series, because a bad deploy may affect all of its rooms.
 const maxCrashingRooms = 10
 
-// collectCrashingRooms emits a metric series for each of an app's maxCrashingRooms rooms that have most recently crashed a backend,
-// labeled with the app, the room and the handler. It skips the crash records that have been lifted.
+// collectCrashingRooms emits a metric series for each room that has crashed a backend, labeled with the app, the room and the handler. For
+// each app, it takes only the maxCrashingRooms most recent rooms, and skips the crash records that have been lifted.
 func collectCrashingRooms(emit admin.Emit, router *edge.Router) {
 	for app, records := range router.CrashingRooms() {
 		records = slices.DeleteFunc(records, func(r crashes.Record) bool { return r.Lifted })

@@ -192,7 +192,7 @@ func (c *DevConfig) certificateHosts() []string {
 func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
 	if failure := listenHTTPS(s, b, dev.HTTPSPort); failure != "" {
-		// Most users lack the permission to bind this port, and few need it, so the failure is logged only at the debug level.
+		// Most users lack the permission to bind port 443, and few need it, so the failure is logged only at the debug level.
 		r.log.Debug("cannot listen on the port for Hathora SDKs", "port", dev.HTTPSPort, "err", failure)
 	}
 
@@ -208,7 +208,7 @@ func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	return r.dev.NewNode(dev.Config{Name: s.NodeID, TokenTTL: s.TokenTTL.Duration(), Banner: banner, Stdout: r.proc.Stdout, Warnings: warnings})
 }
 
-// listenHTTPS binds a second client port for Hathora SDKs, unless TLS is off or --client-addr has a custom port. A bind
+// listenHTTPS binds port as a second client port, for Hathora SDKs, unless TLS is off or --client-addr has a port other than 8080. A bind
 // error is not fatal, so listenHTTPS returns only the text of its innermost cause, or "" if nothing failed.
 func listenHTTPS(s *Config, b sockets, port string) (failure string) {
 	host, given, _ := net.SplitHostPort(s.ClientAddr) // validated by Check

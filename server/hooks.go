@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 
-// hooks are the calls that a node makes while it starts, roughly in this order, and by which a development node adjusts its components'
-// settings, creates the dev app and prints its banner. The implementations are [dev.Node] and production, which changes nothing.
+// hooks are the calls that a node makes while it starts, roughly in this order. [dev.Node] implements them to adjust the components'
+// settings, create the dev app and print its banner. The type production changes nothing, and only warns if --public-addr is private.
 type hooks interface {
 	ConfigureCluster(*cluster.Config)
 	ConfigureAdmin(*adminapi.Node)

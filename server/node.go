@@ -76,8 +76,8 @@ func (n *node) checkReady() error {
 		return adminapi.ErrStarting
 	}
 
-	// Report a node without a lease as not ready, but do not ask for a leader. The lease outlasts an election, so load balancers keep
-	// using the node while a new leader is elected.
+	// Readiness requires a lease, but not a leader. The lease outlasts an election, so load balancers keep using the node while a new
+	// leader is elected.
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return mesh.ErrNoLease
 	}

@@ -67,8 +67,8 @@ func (t tokenKeys) verifies(k *placement.Key) bool {
 	return k.Retired == 0 || time.Since(time.Unix(k.Retired, 0)) < t.lifetime
 }
 
-// find returns the public key with the given ID, and waits for one that is not in the table yet. It reports false if the key stays
-// unknown, or was retired longer ago than its lifetime.
+// find returns the public key with the given ID. If the table lacks it, and it could be that of a node that has just started, find waits
+// up to 3 s for it. It reports false if the key stays unknown, or was retired longer ago than its lifetime.
 func (t tokenKeys) find(kid string) (ed25519.PublicKey, bool) {
 	if k, ok := t.cluster.Table().Key(kid); ok {
 		return k.Public[:], t.verifies(&k)

@@ -38,8 +38,8 @@ func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *
 	})
 }
 
-// serveQUICStream passes the stream of a QUIC or WebTransport client to the client server. If that takes datagrams from the client, it
-// starts a goroutine that forwards them until the connection closes.
+// serveQUICStream passes the stream of a QUIC or WebTransport client to the client server. If the server accepts datagrams from this
+// client, serveQUICStream starts a goroutine that forwards them to it until the connection closes.
 func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.Stream, info client.StreamInfo) {
 	receive := clients.ServeStream(ctx, s, info)
 	if receive == nil {

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// slogCore forwards certmagic's zap logs to slog. It demotes info lines to debug, and drops the per-handshake debug lines.
+// slogCore forwards certmagic's zap logs to slog. It demotes info lines to debug, and drops all debug lines, as each handshake has some.
 type slogCore struct{ log *slog.Logger }
 
 var _ zapcore.Core = slogCore{}

@@ -31,7 +31,7 @@ type Cluster interface {
 // CreateFunc creates an app in the cluster, as `trunkline apps create` does.
 type CreateFunc func(context.Context, admin.CreateAppRequest) error
 
-// assignment matches a secret such as "APP_SECRET=...", which was copied with its variable's name from a file such as .env.
+// assignment matches a secret that was wrongly copied from a .env file with its variable's name, such as "APP_SECRET=...". New rejects it.
 var assignment = regexp.MustCompile(`^(export +)?[A-Z0-9_]*SECRET[A-Z0-9_]* *[=:]`)
 
 // App holds the validated name, secret and ID of the app that --declare-app asks for. It never changes.

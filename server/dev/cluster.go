@@ -63,7 +63,7 @@ func NewCluster(members []Member, botCount int, delayed bool) *Cluster {
 	return c
 }
 
-// index returns the position of the named member, or -1.
+// index returns the position in c.members of the dev node with this name, or -1 if there is none.
 func (c *Cluster) index(name string) int {
 	return slices.IndexFunc(c.members, func(m Member) bool { return m.Name == name })
 }

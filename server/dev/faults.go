@@ -48,7 +48,8 @@ func (c *Cluster) cutLink(r *http.Request) (any, error) {
 
 type linkHandler = func(ctx context.Context, conn net.Conn, from wire.LeaseID)
 
-// untilCut wraps a link handler. The wrapper cancels the handler's context when the link is cut, and refuses the link during the cut.
+// untilCut wraps the handler of incoming links from other nodes, for the simulated fault of a cut link. The wrapper cancels the handler's
+// context when a cut begins, and refuses the link during the cut.
 func (n *Node) untilCut(serve linkHandler) linkHandler {
 	return func(ctx context.Context, conn net.Conn, from wire.LeaseID) {
 		lease, _ := n.cluster.Table().Lease(from)

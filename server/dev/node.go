@@ -42,7 +42,7 @@ type Node struct {
 	cluster *cluster.Node // set by ConfigureAdmin
 }
 
-// NewNode returns the hooks for a start of the member cfg.Name.
+// NewNode returns a Node, which has the development hooks for one start of the dev node named cfg.Name.
 func (c *Cluster) NewNode(cfg Config) *Node { return &Node{Cluster: c, cfg: cfg} }
 
 // addr returns an address at which a program on this machine reaches the named listener.
@@ -80,9 +80,9 @@ func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
 	}
 }
 
-// ConfigureRouter relaxes the router's timeouts, so that a backend can pause in a debugger. It exempts loopback addresses from the limits,
-// and has the router only name a room that crashes its backends, without containing it. It also makes the router warn of a backend that
-// uses the wrong port or a mistyped secret.
+// ConfigureRouter relaxes the router's timeouts, so that a backend can pause in a debugger, and exempts loopback addresses from the limits
+// per address. The router then only reports a room that crashes its backends, and never delays or refuses that room's handlers. It also
+// warns of a backend that uses the wrong port or a mistyped secret.
 func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	cfg.ExemptLoopback = true
 	cfg.WaitForDebugger = true
@@ -134,7 +134,7 @@ func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
 	}
 }
 
-// Joined creates the dev app and, with bots, their app. It leaves existing apps unchanged.
+// Joined is the hook that runs after the node's join. It creates the dev app and, with --bots, the bots' app, unless they exist.
 func (n *Node) Joined(ctx context.Context) error {
 	create := func(secret placement.Secret, settings placement.AppSettings) error {
 		if err := n.cluster.PutApp(ctx, secret.Hash, secret, settings); err != nil && !errors.Is(err, placement.ErrAppExists) {

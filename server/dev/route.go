@@ -18,7 +18,7 @@ type Route struct {
 	rules []string
 }
 
-// roomHosts is the wildcard host of a route with the rule "host".
+// roomHosts is the wildcard host of the dev app's route if --room is "host", which gives each room its own host name.
 const roomHosts = "*.localhost"
 
 // NewRoute parses spec into a route to the dev app. With the rule "host", each room gets a host name under .localhost.
@@ -49,8 +49,8 @@ var (
 )
 
 // find returns the dev app's route for a request, or nil if the node itself should serve the request. A host name under .localhost always
-// gets the route, because it belongs wholly to the app, as in production. At other hosts, the route gets every path but the node's own,
-// or none if each room has its own host.
+// gets the route, because it belongs wholly to the app, as in production. If each room has its own host, no other host gets the route.
+// Otherwise the other hosts get it for every path but the node's own.
 func (r *Route) find(host, path, query string) *hostroute.Route {
 	if strings.HasSuffix(hostroute.HostOf(host), ".localhost") || !r.route.HostPerRoom && !r.isForNode(path, query) {
 		return r.route

@@ -1,4 +1,5 @@
 package dev
 
-// AdoptsAnyStore always reports true on a dev node, so that a developer can delete the stored rooms, and go on with an empty store.
+// AdoptsAnyStore reports true: a dev node accepts a backend's new store even if it lacks the app's rooms. A developer can thus delete the
+// stored rooms, and go on with an empty store.
 func (*Node) AdoptsAnyStore() bool { return true }

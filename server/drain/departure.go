@@ -19,8 +19,8 @@ import (
 const (
 	// departureTick is how often a node that misses its lease renewals asks clients to leave, and so how soon they follow their backend.
 	departureTick = 100 * time.Millisecond
-	// departureRepeat is how often a node that misses its lease renewals asks its backends to leave. A backend tries each of its addresses
-	// once per request.
+	// departureRepeat is how often a node that misses its lease renewals asks its backends to leave. Each time that it is asked, a backend
+	// tries each node address that it knows once.
 	departureRepeat = 500 * time.Millisecond
 )
 
@@ -64,8 +64,8 @@ func (d Departure) dropout() *cluster.Dropout {
 	return d.detector.Dropout()
 }
 
-// TakesClient reports whether the node accepts a client whose room is on ownerNode. It normally does. While it misses its lease renewals,
-// it does so only if it reaches ownerNode, and no other node is known to have renewed its lease.
+// TakesClient reports whether the node accepts a client whose room's backend is on ownerNode. It normally does. While it misses its lease
+// renewals and is not overloaded, it does so only if it reaches ownerNode, and no other node is known to have renewed its lease.
 func (d Departure) TakesClient(ownerNode wire.LeaseID) bool {
 	out := d.dropout()
 	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
@@ -103,8 +103,8 @@ func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client
 }
 
 // askToLeave repeatedly asks the backends, and the clients of rooms that this node no longer takes, to move to other nodes, for as long as
-// this node misses its lease renewals. If other nodes may serve, it also sends away the clients that are stranded here. It logs when it
-// begins and ends.
+// this node misses its lease renewals. If other nodes may serve, it also sends away the clients without an SDK whose rooms cannot answer
+// them here. It logs when it begins and ends.
 func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
 	out := d.dropout()
 	if out == nil {

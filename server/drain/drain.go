@@ -29,7 +29,8 @@ import (
 const (
 	// TransferTimeout is how long a draining or stopping node tries to transfer leadership.
 	TransferTimeout = 3 * time.Second
-	// redirectTimeout is how long a step waits for a tunnel to leave. It exceeds a backend's timeout for one dead address.
+	// redirectTimeout is how long a step of an operator's drain waits for a backend to move to another node. It is longer than a backend
+	// waits for one dead address.
 	redirectTimeout = 5 * time.Second
 	// A shutdown redirects one tunnel per shutdownTunnelGap, or faster if there are many. Each has shutdownTunnelWait to leave.
 	shutdownTunnelGap  = 20 * time.Millisecond

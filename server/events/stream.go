@@ -32,11 +32,11 @@ const (
 type Scope uint8
 
 const (
-	// Logged events form the log of an app, which is stored and exported. Only one node of the cluster publishes each as Logged.
+	// Logged is the scope of the events in an app's log, which is stored and exported. Only one node publishes each event as Logged.
 	Logged Scope = iota
-	// Counted events only add to the totals of an app.
+	// Counted is the scope of events that only add to an app's usage totals, and stay out of its log.
 	Counted
-	// Local events serve only the views of this node.
+	// Local is the scope of events that only this node shows, such as in the console's feed.
 	Local
 )
 
@@ -89,8 +89,8 @@ func NewStream(now func() time.Time) *Stream {
 	return &Stream{now: now, seed: maphash.MakeSeed(), logged: map[uint64]uint8{}}
 }
 
-// Subscribe calls receive for each later event whose scope is upTo or a more public one. The call runs on the publisher's
-// goroutine, possibly under the table's lock, so receive must neither block nor call the table.
+// Subscribe calls receive for each later event whose scope is at most upTo, in the order Logged, Counted, Local. The call runs on the
+// publisher's goroutine, possibly under the table's lock, so receive must neither block nor call the table.
 func (s *Stream) Subscribe(upTo Scope, receive func(Event)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -56,7 +56,7 @@ func blameHandler(ended, known *admin.Assignment) {
 	}
 }
 
-// isCreate reports whether the event belongs to the first commit of a created room.
+// isCreate reports whether a change of the table comes from the first Raft command of a room's explicit creation.
 func isCreate(e *placement.Event) bool {
 	if final, ok := e.Command.(*placement.CreateWithHome); ok {
 		return final.Mode == placement.FirmRow

@@ -15,10 +15,10 @@ const (
 	maxTimeToFailure = 2 * time.Minute
 )
 
-// RepeatedFailure returns the handler and time of a room's last failure, if a handler that no client's input had prompted has failed in two
-// successive assignments, the second time within maxTimeToFailure of the start. Otherwise it returns nil. The room counts as working again
-// once it has run twice as long as before the last failure, plus settleTime, or was released without a failure. assignments are sorted
-// oldest first.
+// RepeatedFailure returns the handler and time of a room's last failure if the room keeps failing, and otherwise nil. A room keeps failing
+// if handlers that no client's input had prompted have failed in two successive assignments, the second within maxTimeToFailure of its
+// start. The room counts as working again once it has run twice as long as before the last failure, plus settleTime, or was released
+// without a failure. assignments are sorted oldest first.
 func RepeatedFailure(assignments []admin.Assignment, now time.Time) *admin.RoomFailure {
 	hasFailed := func(a admin.Assignment) bool {
 		// Only an unprompted handler counts. Any other fails because of one client's input, and the room then continues to work.

@@ -21,7 +21,8 @@ import (
 // limits holds the maximum numbers of assignments that the history keeps for one room, for one app and on the whole node.
 type limits struct {
 	room, app, node int
-	// Once the node keeps more than shared assignments, an app with more than reserve of them loses an old room for each new assignment.
+	// shared and reserve are numbers of assignments. Once the node keeps more than `shared`, each app that has more than `reserve` loses an
+	// old room's history for each new assignment.
 	shared, reserve int
 	// listedOnly is how many assignments of the node's limit are reserved for listed apps, which are those that an operator has created.
 	listedOnly int
@@ -69,8 +70,8 @@ type endedBackend struct {
 	rooms int
 }
 
-// New returns a History that observes table. It calls onChange, under the table's lock, for each current change of a room or backend,
-// with the assignment that the change begins or ends. For a change of a backend, the assignment has no epoch and no times. For a
+// New returns a History that observes table. After CaughtUp, it calls onChange, under the table's lock, for each change of a room or
+// backend, with the assignment that the change begins or ends. For a change of a backend, the assignment has no epoch and no times. For a
 // failed handler, it has only the epoch.
 func New(table *placement.Table, onChange func(placement.Event, admin.Assignment)) *History {
 	h := &History{

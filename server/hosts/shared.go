@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 )
 
-// MayBeOtherSite reports whether a certificate of the node is valid for a Host header that is no IP address, and names neither the cluster
-// nor an app. Another server may then have the same certificate, and a browser may take the node for that server.
+// MayBeOtherSite reports whether a Host header has a name that a certificate of the node covers, but that belongs to neither the cluster
+// nor an app. Another server may then have the same certificate, and a browser may take the node for it. An IP address gives false.
 func (d *Directory) MayBeOtherSite(header string) bool {
 	return d.Find(header) == nil && d.Own.onlyCertifies(hostroute.HostOf(header))
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/events"
 )
 
-// maxEventsPerKind is how many events each about nodes, links, backends or rooms one update of a feed may add, so that the effects of a
-// mass failure do not displace its cause.
+// maxEventsPerKind is how many events of each kind (about nodes, links, backends or rooms) one update may add to a console's feed, so that
+// the effects of a mass failure do not displace its cause.
 const maxEventsPerKind = 10
 
 type eventList []admin.LiveEvent

@@ -31,7 +31,7 @@ func (l recentFailures) learnNames(names roomNames) {
 	}
 }
 
-// current returns a copy of the list of failed handlers, without those that are older than history, the maximum age of a feed's samples.
+// current returns a copy of the list of failed handlers, without those that are older than the constant `history`.
 func (l recentFailures) current() []admin.LiveFailure {
 	return filter(l, func(failure admin.LiveFailure) bool { return time.Since(failure.Time) <= history })
 }

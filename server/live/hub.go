@@ -21,8 +21,8 @@ import (
 
 const (
 	interval = time.Second
-	// history is the maximum age of a sample. A feed counts as watched for this long after its last viewer, so that a hidden
-	// tab finds no gap when it returns.
+	// history is the maximum age of the samples and failed handlers that a feed shows. A feed also counts as watched for this long after
+	// its last viewer, so that a hidden browser tab finds no gap when it returns.
 	history     = admin.MaxLiveSamples * interval
 	maxAppFeeds = 128 // one for each stream that package admin allows
 	allApps     = ""

@@ -14,8 +14,8 @@ import (
 // announceInterval is the time between two updates of the list of nodes that is announced to SDKs.
 const announceInterval = 250 * time.Millisecond
 
-// Announce regularly fills the directory from which SDKs learn the nodes with the addresses, readiness and round trip of each member that
-// has a lease, until ctx ends. While this node has no lease itself, the directory keeps its last list.
+// Announce updates directory, the list of nodes that SDKs are told, at each announceInterval until ctx ends. It lists the addresses,
+// readiness and round trip of each member that has a lease. While this node has no lease itself, the directory keeps its last list.
 func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Directory) error {
 	for tick := time.Tick(announceInterval); ; {
 		var nodes []nodelist.Node

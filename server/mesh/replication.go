@@ -41,7 +41,7 @@ var ErrNoLease = errors.New("the node has no lease; check that it can reach the 
 // pushLevel is the feature level from which a node pushes its records with MethodSpread.
 const pushLevel = 3
 
-// peer describes another node by the lease of its latest start.
+// A peer is another node of the cluster: the lease of its latest start, and the means to call it.
 type peer struct {
 	placement.Lease
 	set *peers.Set
@@ -66,8 +66,8 @@ func (p peer) push(ctx context.Context, request []byte) ([]byte, error) {
 	return peers.Call(ctx, p.set, p.ID, MethodSpread, request)
 }
 
-// pollLogins fetches a peer's changed logins. It looks up the peer's lease for each call, because the login store keeps following a name
-// when its node restarts.
+// pollLogins fetches a peer's changed logins. It looks up the peer's current lease for each call, because the login store keeps polling a
+// node by its name, and a node that restarts gets a new lease.
 func (p peer) pollLogins(ctx context.Context, request []byte) ([]byte, error) {
 	response, err := peers.Call(ctx, p.set, p.set.Leases()[p.Node].ID, MethodLogins, request)
 	if errors.Is(err, nodeport.ErrJoining) {

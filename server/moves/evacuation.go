@@ -27,7 +27,7 @@ const (
 	// stuckAfter is how long the next room waits for a place among the moves in flight, before it starts anyway. A load may hang through
 	// the fault of its own room, and a target whose store hangs has reported that within this time.
 	stuckAfter = 6 * time.Second
-	// A target that fails to load so many rooms that none may move any more gets no room for firstPause. Each further time, the pause is
+	// If failed loads shrink the window to 0, the target of the last one gets no room for firstPause. Each further time, the pause is
 	// pauseFactor times longer, up to maxPause.
 	firstPause  = time.Second
 	pauseFactor = 4
@@ -44,9 +44,9 @@ var (
 	errRoomGone    = errors.New("the room has already left")
 )
 
-// source is what an evacuation needs from the failed backend: its load, its rooms, and the means to move them.
+// source is what an evacuation needs from the failed backend: its reported load, its rooms, and the means to move them.
 type source interface {
-	// load returns the load that the backend reports, such as wire.LoadFailed.
+	// load returns the load value that the backend reports to its node, which also encodes its health, as in wire.LoadFailed.
 	load() uint32
 	// rooms returns the rooms that should leave, the most urgent first, or the reason why none can.
 	rooms(context.Context) ([]wire.RoomID, error)
@@ -257,7 +257,7 @@ func (e *evacuation) narrow(o outcome) {
 	e.window = 1 // for another target
 }
 
-// roomError pairs a room's ID with the error that its move or its load on the target has failed with.
+// roomError pairs a room's ID with the error that its load on the target has failed with.
 type roomError struct {
 	room wire.RoomID
 	err  error

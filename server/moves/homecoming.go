@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// A return moves a room back to its home region. A node starts at most maxStarts per returnInterval, and has at most maxReturns going.
+	// A return moves a room back to its home region. A node starts at most maxStarts returns per returnInterval, and has at most maxReturns
+	// in progress.
 	returnInterval = 500 * time.Millisecond
 	maxStarts      = 40
 	maxReturns     = 100
-	// busyDelay is how long a room waits for its next return after an attempt that was abandoned before the room paused.
+	// busyDelay is the time until the next attempt to move a room home, if the last one was abandoned before it had paused the room.
 	busyDelay = 3 * time.Second
 	// After an attempt to move a room home that may have paused the room, the next attempt waits for firstDelay. The delay doubles with
 	// each further attempt, up to maxDelay.

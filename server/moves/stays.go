@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// minStay is the shortest time for which an evacuated room avoids its former backends. It barely delays the room's next evacuation,
-	// because a backend needs about half as long to report a failure.
+	// minStay is the shortest time for which an evacuated room avoids its former backends. If the room's new backend fails too, little of
+	// this time is left, because a backend needs about half of it to report a failure.
 	minStay = 10 * time.Second
 	maxStay = time.Minute
 	// A room avoids its former backends for at least stayPerLoad times the duration of its load, up to maxStay. So a room that returns

@@ -101,7 +101,7 @@ func (t targets) homeTargetsAmong(all cluster.Candidates, r placement.Room, home
 	return all, ""
 }
 
-// followTarget returns a native backend in the users' region, with the room's version and spare capacity, or 0.
+// followTarget chooses the backend for a room that follows its users: native, in q.Region, of the room's version and not full; or 0.
 func (t targets) followTarget(q owner.FollowRequest) wire.BackendID {
 	table := t.cluster.Table()
 	row, _ := table.Lookup(q.App, q.ID)

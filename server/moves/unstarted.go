@@ -11,9 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file implements owner.StartTargets: it finds other backends for a room whose process has failed to start, and passes the notes and
-// proofs about such a room between owner nodes. A node of version 0.4.0 lacks both RPC methods, so its backends get no room whose start has
-// failed elsewhere.
+// This file implements owner.StartTargets: it finds other backends for a room whose process has failed to start. It also passes two things
+// between owner nodes: a note about the failure, for the next agent, and the proof that the room has started elsewhere. A node of version
+// 0.4.0 lacks both RPC methods, so its backends get no room whose start has failed elsewhere.
 
 var (
 	methodNote  = rpc.Method[owner.Note, struct{}]{Name: "start-note", Bulk: true}

@@ -20,13 +20,13 @@ const (
 	maxRetryAfter    = 5 * time.Minute
 )
 
-// retryable is a failure after which OTLP/HTTP asks the client to send the same data again.
+// retryable is the error for a failed export that OTLP/HTTP says to send again: a network error, or status 429, 502, 503 or 504.
 type retryable struct {
 	error
 	after time.Duration // from the header Retry-After
 }
 
-// partialSuccess reports that the receiver has rejected a part of a request, which must not be sent again.
+// partialSuccess is the error for a request of which the receiver has rejected some items. The request must not be sent again.
 type partialSuccess struct {
 	path, message string
 	rejected      uint64

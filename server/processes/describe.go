@@ -24,7 +24,7 @@ var causes = map[wire.ProcessEnd]string{
 
 func causeOf(end wire.ProcessEnd) string { return cmp.Or(causes[end], "unknown") }
 
-// reasonOf says in a few words why a process has failed, such as "start timeout" or "exit status 1". They also serve as a metric's label.
+// reasonOf returns a short text for why a process has failed, such as "start timeout" or "exit status 1". It is also a metric's label.
 func reasonOf(p wire.Process) string {
 	const lastUnixStatus = 255
 	switch {

@@ -13,10 +13,9 @@ type Record struct {
 	Refusal   *admin.AgentRefusal
 }
 
-// Merge combines what several nodes know about a room's processes, and stores the last maxProcesses in the room's explanation, with the
-// latest refusal by a full agent unless a process has started since. It marks the processes whose end nobody will report as unknown, and
-// adds to each assignment that an agent has given up why it did. The explanation must already have its room and assignments. Merge takes
-// ownership of records.
+// Merge combines several nodes' records of a room's processes into e, which must already have its room and assignments. It stores the last
+// maxProcesses, and the latest refusal by a full agent unless a process has started since. Processes whose end nobody will report get the
+// state unknown. Each assignment that an agent has given up gets the reason as its Detail. Merge takes ownership of records.
 func Merge(e *admin.RoomExplanation, records []Record) {
 	for _, record := range records {
 		for _, p := range record.Processes {

@@ -12,7 +12,7 @@ import (
 
 const (
 	recentMinutes = 10
-	// maxReasons is how many different reasons an app keeps for each kind of problem. A further one evicts the least recently seen.
+	// maxReasons is how many different reasons are kept per app and kind of problem. A further one evicts the least recently seen.
 	maxReasons = 5
 )
 

@@ -21,7 +21,7 @@ const (
 // demands holds the numbers of rooms, sessions and creations that wait for a backend, by app ID. It omits the apps that have none.
 type demands = map[string]edge.Demand
 
-// report tells the leader what waits for a backend on one node, and may ask for the sum over all nodes.
+// A report is the message that tells the leader what waits for a backend on one node. It may ask for the sum over all nodes.
 type report struct {
 	Node      string  `json:"node"`
 	Apps      demands `json:"apps"`

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxUnlisted limits the unlisted apps in the metrics, because anyone can make them up.
+// maxUnlisted limits how many unlisted apps, which no operator has created, appear in the metrics, because anyone can make them up.
 const maxUnlisted = 100
 
 // config gives a Signal its node's name, and the functions that list the apps, their backends and the local demand, and that reach the

@@ -10,7 +10,7 @@ import (
 )
 
 // compute returns an app's load and how many backends of average capacity it needs, given its live backends and the rooms that wait for
-// one. It measures a backend as placement does: by its rooms or by its reported load, whichever is higher. After a recent rejection, the
+// one. It measures a backend as placement does: by its rooms or by its reported load, whichever is higher. If demand.Rejected is set, the
 // app needs at least one backend.
 func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 	s := admin.Scaling{WaitingSessions: demand.Sessions, WaitingCreates: demand.Creates, RecentlyRejected: demand.Rejected}

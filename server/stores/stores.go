@@ -34,7 +34,8 @@ type Watcher struct {
 	// AdoptsAny makes the Watcher adopt a store even if it lacks the app's rooms.
 	AdoptsAny bool
 
-	// examined has the backends that were asked whether their store has the app's rooms, until a backend serves the app's store again.
+	// examined is the set of backends that were asked whether their store has the app's rooms, so that each is asked only once. A backend
+	// leaves the set when the app's own store is served again, or when the question must be retried.
 	examined sync.Map
 	// replacements maps each app to the last replacement of its store, so that a rollback is recognized.
 	replacements sync.Map
@@ -86,7 +87,7 @@ func (w *Watcher) sweep(ctx context.Context) {
 	}
 }
 
-// appState says whether an app's live backends still serve its store, and whether one that has rooms is unhealthy.
+// appState holds an app's store ID, whether no live backend serves that store, and whether a backend with rooms is unhealthy.
 type appState struct {
 	store      wire.StoreID
 	lacksStore bool // no backend can serve the rooms in the app's store
@@ -167,8 +168,9 @@ func (w *Watcher) adopt(ctx context.Context, b placement.Backend, former wire.St
 	return true
 }
 
-// isSameStore reports whether the rooms that a store has found show it to be the app's store: either one room has exactly the expected
-// epoch, or more than half of the asked rooms have no expected epoch and were stored under this cluster's generation.
+// isSameStore reports whether a store is the app's, given the rooms that it was asked for, with their epochs from the table, and those that
+// it has found. Either one room has exactly the asked epoch, or more than half were asked without an epoch, and found with one of this
+// cluster's generation.
 func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 	present := 0
 	for _, room := range asked {

@@ -8,7 +8,7 @@ import (
 const (
 	// maxStep is the largest change of the wall clock that does not count as a jump. A recorder reads its clock every few seconds.
 	maxStep = time.Minute
-	// maxSpans limits how many spans between jumps a clock remembers, in case the wall clock keeps jumping.
+	// maxSpans limits how many past spans a clock remembers, and the oldest is dropped. A span is the time between two wall clock jumps.
 	maxSpans = 16
 )
 

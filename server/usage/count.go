@@ -75,7 +75,8 @@ func (c *chunk) accepts(t time.Time) bool {
 	return isSameDay && t.Sub(c.oldest).Abs() < maxChunkSpan/2
 }
 
-// isFull reports whether a resource that all apps share is exhausted for the given app. Unlisted apps may use only half of it.
+// isFull reports whether an app may take no more of a capacity that all apps share, such as the bytes of unwritten events. For an app that
+// no operator has created, it is full as soon as half is used.
 func (r *Recorder) isFull(id wire.AppID, used, capacity int) bool {
 	return used >= capacity || used >= capacity/2 && r.cfg.IsListed != nil && !r.cfg.IsListed(id)
 }
@@ -200,8 +201,8 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 
 func (a *app) count(e *events.Event, hash uint64) {
 	t := &a.recent
-	// Add the user to the day's sample of users on any event of an open session, because the session may have begun yesterday. With the
-	// server's own login, a session has no user.
+	// Add the user to the day's sample of users on any event of an open session, because the session may have begun yesterday. A session
+	// has no user if the app's own server checks logins.
 	if e.User != "" && isOfOpenSession(e.Kind) {
 		a.addUser(hash)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// The events of one app's users may take 1/dayBudgetDivisor of the file per day.
+	// Each day, an app's events about users may take 1/dayBudgetDivisor of the file's size limit, and its other events a quarter of that.
 	dayBudgetDivisor = 16
 	maxHalvings      = 20
 	// The records are trimmed to fillPercent of the file's size limit, which leaves room for bbolt's copies of changed pages.
@@ -56,8 +56,8 @@ func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
 
 func isKept(hash uint64, halvings int) bool { return bits.TrailingZeros64(hash) >= halvings }
 
-// deletedAt returns when an app or a user was last deleted, in Unix nanoseconds, or 0. It takes the latest time in the app's deletion
-// records of kind k with from <= At <= to.
+// deletedAt returns when an app or a user was last deleted, in Unix nanoseconds, or 0 if never. It searches the app's deletion records of
+// kind k whose keys lie between from and to, inclusive. The key is the user's hash, or 0 for the app itself.
 func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 	for r := range t.records(app, k, from, to) {
 		at = max(at, numberOf(r.Data))

@@ -17,7 +17,7 @@ var metricLabels = map[string]string{
 }
 
 // Collect emits Prometheus metrics: the size of the usage file, the dropped events and failed writes, and then each app's totals since this
-// node's start and its current gauges. Labels alternate between keys and values.
+// node's start and its current gauges. emit gets each series' labels as alternating keys and values.
 func (r *Recorder) Collect(emit func(name string, value float64, labels ...string)) {
 	file := metrics.UsageFile{Bytes: r.store.usedBytes()}
 

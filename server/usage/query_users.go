@@ -56,7 +56,7 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 		days = append(days, dayOf(r.At))
 	}
 
-	// seen has every user of the earlier days whose hash is below limit.
+	// The set seen collects the hashes of the users of all earlier days. It is complete only for the hashes below limit.
 	seen := map[uint32]bool{}
 	limit := uint64(noLimit)
 	inRange, newInRange := samples{}, map[string]float64{}
@@ -98,7 +98,7 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 	}
 }
 
-// returned estimates, from the daily samples of users, the size of a cohort of new users, and how many of them played on the day later.
+// returned estimates, from the daily samples, the size of a cohort of new users, and how many of them played on the day given by `later`.
 func (t tx) returned(app wire.AppID, cohort *userSample, later uint64) (size, returned float64) {
 	then, _ := t.readDay(app, later, "")
 	limit := min(cohort.limit, then.limit)

@@ -177,8 +177,8 @@ const (
 	flushLast // also marks the run as stopped
 )
 
-// dueAt returns what the periodic flush at a given time writes: all totals once a minute, the minute's totals after each other sample of
-// the gauges, and otherwise only events. Totals are written one tick after their sample.
+// dueAt returns what the periodic flush at a given time writes. The first flush after a full minute writes all totals, and the first after
+// any other multiple of sampleInterval writes the current minute's totals. The remaining flushes write only events.
 func dueAt(at time.Time) flushScope {
 	switch at = at.Add(-flushInterval); {
 	case at.Equal(at.Truncate(time.Minute)):
@@ -208,8 +208,8 @@ func (r *Recorder) flush(scope flushScope) error {
 		return err
 	}
 
-	// Publish the records to all peers if they include events or this is the last flush, and otherwise only back them up. Even an idle node
-	// rewrites its run and its gauges, and these records are small, so a query can fetch them when it needs them.
+	// Push the records to all peers if they include events or this is the last flush, and otherwise only to two, as a backup. Even an idle
+	// node rewrites its gauges and the record of its uptime, and these are small, so a query can fetch them when it needs them.
 	if scope == flushLast || slices.ContainsFunc(records, func(r record) bool { return r.Kind == kindEvents }) {
 		r.topic.Publish()
 	} else if len(records) > 0 {
