@@ -79,7 +79,7 @@ func (s *banSet) removeMatching(match func(Ban) bool) {
 	}
 }
 
-// ActiveBan returns the user's ban if the ban is in effect at the given Unix time.
+// ActiveBan returns the user's ban in an app, and reports whether the user has one that is in effect at the given Unix time.
 func (t *Table) ActiveBan(app wire.AppID, user string, now int64) (Ban, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -111,8 +111,8 @@ func compareBans(a, b Ban) int {
 	return cmp.Or(bytes.Compare(a.App[:], b.App[:]), strings.Compare(a.User, b.User))
 }
 
-// PutBan creates or replaces a user's ban. The outcome is Full if the table would exceed MaxBans or MaxBansPerApp, NoApp if the app is
-// unknown or being deleted, and Refused for an empty user or below banLevel.
+// PutBan is the command that creates or replaces a user's ban. The outcome is Full if the table would exceed MaxBans or MaxBansPerApp,
+// NoApp if the app is unknown or being deleted, and Refused for an empty user or below banLevel.
 type PutBan struct{ Ban }
 
 func (*PutBan) Kind() Kind { return KindPutBan }
@@ -135,7 +135,7 @@ func (p *PutBan) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: outcome}
 }
 
-// RemoveBan lifts a user's ban. The outcome is Stale if the user has no ban.
+// RemoveBan is the command that lifts a user's ban. The outcome is Stale if the user has no ban.
 type RemoveBan struct {
 	App  wire.AppID
 	User string
@@ -151,7 +151,7 @@ func (b *RemoveBan) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: c.bans.remove(banKey{b.App, b.User})}
 }
 
-// ExpireBans removes all bans that have expired by the Unix time At.
+// ExpireBans is the command that removes all bans that have expired by the Unix time At.
 type ExpireBans struct{ At int64 }
 
 func (*ExpireBans) Kind() Kind { return KindExpireBans }

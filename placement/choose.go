@@ -49,7 +49,7 @@ func (c *Candidate) betterThan(d *Candidate) bool {
 	return c.ID < d.ID
 }
 
-// Distances knows the round trips between regions.
+// Distances is the interface through which Choose finds the nearest regions, by round-trip time.
 type Distances interface {
 	// Nearest returns the members of regions that are nearest to the region from, or nothing if no distance to any of them is known.
 	Nearest(from string, regions []string) []string
@@ -138,8 +138,8 @@ func withSpace(cs []Candidate) []Candidate {
 	return filterOrAll(cs, func(c *Candidate) bool { return c.ReportedLoad != wire.LoadNoPlace })
 }
 
-// nearest returns the candidates in the regions nearest to Region, or else to Fallback. Without Distances, only that very region counts.
-// It returns all candidates if neither yields any.
+// nearest returns the candidates in the regions nearest to in.Region. If that yields none, it tries in.Fallback, and then returns all
+// candidates. Without in.Distances, only candidates in exactly the named region count as near.
 func (in *Inputs) nearest(cs []Candidate) []Candidate {
 	regions := make([]string, 0, 8)
 	for i := range cs {

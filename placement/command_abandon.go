@@ -6,8 +6,9 @@ import "github.com/trunkline-edge/trunkline/wire"
 // room. If the create then fails, Abandon removes the row.
 const FinalCreateLevel = 5
 
-// Abandon removes the row of a room whose create has failed, together with its reminder. Unlike Release, it writes no memo, and drops a
-// home that only this create has given the room. The outcome is Stale if the row has another epoch. Removing a missing row succeeds.
+// Abandon is the command that removes the row of a room whose create has failed, together with its reminder. Unlike Release, it writes no
+// memo, and drops a home that only this create has given the room. The outcome is Stale if the row has another epoch. Removing a missing
+// row succeeds.
 type Abandon struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -25,7 +26,8 @@ func (a *Abandon) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: Refused}
 	}
 	e, row, known := c.findRow(a.App, a.Room)
-	// Remove the room's reminder before its row, because removing an app's last row keeps the app in the table only if something remains.
+	// Remove the room's reminder before its row, because removing an app's last row may drop the app from the table, which a leftover
+	// reminder would prevent.
 	if known && row.epoch == a.Epoch && row.epoch != wire.MakeEpoch(c.cluster.Generation, index) {
 		c.removeReminder(e, a.Room)
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// SetApp creates an app on behalf of an operator, or replaces all secrets and settings of an existing app. In both cases it
-// sets App.Listed. The outcome is Stale unless the app has the expected version.
+// SetApp is the command that creates an app on behalf of an operator, or replaces all secrets and settings of an existing app. In both
+// cases it sets App.Listed. The outcome is Stale unless the app has the expected version.
 type SetApp struct {
 	App      wire.AppID
 	Expect   uint64   // expected App.Version, or 0 if the app is not listed yet
@@ -46,8 +46,9 @@ func (s *SetApp) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DeleteApp marks an app's backends as gone, and blocks new registrations. It removes the app's secrets, settings, bans, routes, reminders,
-// memos and homes. The app stays in the table until its last row is removed. The outcome is Stale unless the app has the expected version.
+// DeleteApp is the command that deletes an app: it marks the app's backends as gone, and blocks new registrations. It removes the app's
+// secrets, settings, bans, routes, reminders, memos and homes. The app stays in the table until its last row is removed. The outcome is
+// Stale unless the app has the expected version.
 type DeleteApp struct {
 	App    wire.AppID
 	Expect uint64 // expected App.Version
@@ -217,8 +218,8 @@ func (t *Table) AnyAppServesWithoutQuorum() bool {
 // FillKeyLevel is the feature level that adds FillKey.
 const FillKeyLevel = 3
 
-// FillKey stores the public key of an app's secret that the table knows only by its hash, and gives a listed app a new version. The outcome
-// is NoApp for an unknown app, and Stale unless App.LacksKey reports true for the secret.
+// FillKey is the command that stores the public key of an app's secret that the table knows only by its hash, and gives a listed app a new
+// version. The outcome is NoApp for an unknown app, and Stale unless App.LacksKey reports true for the secret.
 type FillKey struct {
 	App    wire.AppID
 	Secret Secret

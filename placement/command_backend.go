@@ -8,9 +8,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Register attaches a backend to a node. If a live backend has the same name and incarnation, it keeps its rows and its Gen
-// increases. Otherwise Register adds a backend whose ID is the index of the log entry. An unknown app is created with
-// App.Listed unset. The outcome is Stale if the node's lease has ended, and Full if a new backend would exceed MaxBackends.
+// Register is the command that attaches a backend to a node. If a live backend has the same name and incarnation, it keeps its rows and its
+// Gen increases. Otherwise Register adds a backend whose ID is the index of the log entry. An unknown app is created with App.Listed unset.
+// The outcome is Stale if the node's lease has ended, and Full if a new backend would exceed MaxBackends.
 type Register struct {
 	App         wire.AppID
 	Key         [32]byte // public token key, stored only if Register creates the app
@@ -110,8 +110,8 @@ func (g *Register) reattach(c *tableState, slot uint32, version string, attempt 
 	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node, Known: true}
 }
 
-// MarkGone marks a backend as gone, so that its rooms can move to other backends, and removes it if it has no rows. The rows themselves are
-// not rewritten. The outcome is Stale if the backend has another Gen, and NoBackend if it is unknown or already gone.
+// MarkGone is the command that marks a backend as gone, so that its rooms can move to other backends, and removes it if it has no rows. The
+// rows themselves are not rewritten. The outcome is Stale if the backend has another Gen, and NoBackend if it is unknown or already gone.
 type MarkGone struct {
 	Backend wire.BackendID
 	Gen     wire.Gen // must match the backend's current Gen
@@ -170,7 +170,7 @@ func (c *tableState) dropIfUnused(slot uint32) {
 	c.retireIfUnused(e)
 }
 
-// Drain starts or stops draining a backend. A draining backend keeps its rooms but is not chosen for new rooms.
+// Drain is the command that starts or stops draining a backend. A draining backend keeps its rooms but is not chosen for new rooms.
 type Drain struct {
 	Backend  wire.BackendID
 	Draining bool
@@ -226,7 +226,7 @@ func (g *RegisterVersioned) apply(c *tableState, index uint64) Result {
 // AttemptsLevel is the feature level from which the table orders the registrations of a backend.
 const AttemptsLevel = 2
 
-// RegisterAttempt registers a backend as RegisterVersioned does, for a backend that numbers its registrations. Attempt becomes the
+// RegisterAttempt is the variant of the command RegisterVersioned for a backend that numbers its registrations. Attempt becomes the
 // backend's Gen. The outcome is Stale if this attempt or a later one is registered already.
 //
 // A slow node may commit a registration that the backend has abandoned. Without the number, that node would become the owner
@@ -265,7 +265,8 @@ const (
 	EndShutdown                      // the backend announced its shutdown
 )
 
-// EndBackend marks a backend as gone, as MarkGone does, and says why. The table only passes the reason to its observer, and stores none.
+// EndBackend is the command that marks a backend as gone, as MarkGone does, and says why. The table only passes the reason to its observer,
+// and stores none.
 type EndBackend struct {
 	MarkGone
 	Reason EndReason

@@ -5,8 +5,8 @@ import "github.com/trunkline-edge/trunkline/wire"
 // FailuresLevel is the feature level from which the log records the failures of handlers.
 const FailuresLevel = 4
 
-// ReportFailure tells every node that a room's handler has failed. It does not change the table, and only causes the event
-// HandlerFailed. It needs no row, because a room that has failed to start may already have been removed.
+// ReportFailure is the command that tells every node that a room's handler has failed. It does not change the table, and only causes the
+// event HandlerFailed. It needs no row, because a room that has failed to start may already have been removed.
 type ReportFailure struct {
 	App     wire.AppID
 	Room    wire.RoomID

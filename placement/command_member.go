@@ -23,8 +23,8 @@ func (c *tableState) endNodeLeases(id string, at int64) {
 	c.endLeases(at, func(s *Lease) bool { return s.Node == id })
 }
 
-// BindNode pins a node's public key, and adds the node to the table if it is unknown. If the node has no open lease, Key replaces any
-// previously pinned key. The outcome is Denied if the node is revoked, or has an open lease and a different pinned key.
+// BindNode is the command that pins a node's public key, and adds the node to the table if it is unknown. If the node has no open lease,
+// Key replaces any previously pinned key. The outcome is Denied if the node is revoked, or has an open lease and a different pinned key.
 type BindNode struct {
 	NodeID string
 	Key    [32]byte // SHA-256 of the node's public key, never zero
@@ -50,8 +50,8 @@ func (b *BindNode) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: outcome}
 }
 
-// Revoke ends a node's leases, so that its backends are gone, and bans the node until Unbind. The node keeps its pinned key. The outcome is
-// Stale for an unknown node.
+// Revoke is the command that ends a node's leases, so that its backends are gone, and bans the node until Unbind. The node keeps its pinned
+// key. The outcome is Stale for an unknown node.
 type Revoke struct {
 	NodeID string
 	At     int64 // the proposer's Unix time
@@ -75,8 +75,8 @@ func (v *Revoke) apply(c *tableState, _ uint64) Result {
 // ExcludeLevel is the feature level that adds Exclude.
 const ExcludeLevel = 2
 
-// Exclude marks a node as revoked, but unlike Revoke leaves the node's leases open. The node cannot renew them, and its backends keep their
-// rooms until the leases expire.
+// Exclude is the command that marks a node as revoked, but unlike Revoke leaves the node's leases open. The node cannot renew them, and its
+// backends keep their rooms until the leases expire.
 type Exclude struct{ NodeID string }
 
 func (*Exclude) Kind() Kind { return KindExclude }
@@ -99,8 +99,8 @@ func (x *Exclude) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Unbind ends a node's leases and clears its key and revocation. The node keeps its number and boot count, so that the key
-// IDs and session IDs built from them stay unique. The outcome is Stale for an unknown node.
+// Unbind is the command that ends a node's leases and clears its key and revocation. The node keeps its number and boot count, so that the
+// key IDs and session IDs built from them stay unique. The outcome is Stale for an unknown node.
 type Unbind struct {
 	NodeID string
 	At     int64 // the proposer's Unix time
@@ -122,9 +122,9 @@ func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Recover starts a new cluster generation after a failure that may have lost recent log entries. It ends all leases, so all
-// backends are marked as gone and their rooms can be placed again. New epochs exceed all earlier epochs. The outcome is
-// Stale unless the generation increases.
+// Recover is the command that starts a new cluster generation after a failure that may have lost recent log entries. It ends all leases, so
+// all backends are marked as gone and their rooms can be placed again. New epochs exceed all earlier epochs. The outcome is Stale unless
+// the generation increases.
 type Recover struct {
 	Generation  uint32
 	Incarnation [16]byte // the cluster's new random ID, never zero

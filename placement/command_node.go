@@ -8,8 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Form initializes the table of a new cluster with its name, profile, first region, generation, ID and secret key. It is valid only as the
-// first command of a log.
+// Form is the command that initializes the table of a new cluster with its name, profile, first region, generation, ID and secret key. It
+// is valid only as the first command of a log.
 type Form struct {
 	Generation  uint32   // upper 24 bits of every epoch, never 0
 	Incarnation [16]byte // random ID of the cluster
@@ -45,8 +45,9 @@ func (c *tableState) setIdentity(cluster ClusterInfo, macKey [32]byte) {
 	}
 }
 
-// OpenLease opens a node lease, with the entry's index as the lease ID, and counts one more boot of the node. Older leases of the node stay
-// open. If the node has no pinned key yet, OpenLease pins Key. The outcome is Denied if the node is revoked or has a different pinned key.
+// OpenLease is the command that opens a node lease, with the entry's index as the lease ID, and counts one more boot of the node. Older
+// leases of the node stay open. If the node has no pinned key yet, OpenLease pins Key. The outcome is Denied if the node is revoked or has
+// a different pinned key.
 type OpenLease struct {
 	NodeID string
 	Region string
@@ -92,8 +93,8 @@ func (o *OpenLease) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Node: id}
 }
 
-// EndLease ends a node lease and marks the attached backends as gone. It also retires the lease's token keys, releases its
-// locks and discards its remembered request results. The outcome is Stale if the lease is not open.
+// EndLease is the command that ends a node lease and marks the attached backends as gone. It also retires the lease's token keys, releases
+// its locks and discards its remembered request results. The outcome is Stale if the lease is not open.
 type EndLease struct {
 	Lease wire.LeaseID
 	At    int64 // the proposer's Unix time
@@ -151,8 +152,8 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 	}
 }
 
-// PutKey publishes the public key that verifies a node's tokens, under that node's lease. The outcome is Stale if the ID already belongs to
-// a different key, or if the lease has ended, and Full if a new key would exceed MaxKeys.
+// PutKey is the command that publishes the public key that verifies a node's tokens, under that node's lease. The outcome is Stale if the
+// ID already belongs to a different key, or if the lease has ended, and Full if a new key would exceed MaxKeys.
 type PutKey struct {
 	ID     string
 	Public [32]byte
@@ -178,8 +179,8 @@ func (p *PutKey) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// RemoveKey removes a token key after the lease that published it has ended. The outcome is Stale if the key is unknown or
-// the lease is still open.
+// RemoveKey is the command that removes a token key after the lease that published it has ended. The outcome is Stale if the key is unknown
+// or the lease is still open.
 type RemoveKey struct{ ID string }
 
 func (*RemoveKey) Kind() Kind { return KindRemoveKey }

@@ -32,9 +32,9 @@ func (c ClusterInfo) profileLevel() uint16 {
 	return 0
 }
 
-// SetProfile changes the cluster's profile. A change from MultiRegion to OneRegion first sets the interim state LeavingMultiRegion, which
-// FinishProfile ends. The outcome is Stale for a change while nodes may hold longer leases, so that the leader never has to restart its
-// wait for those leases to expire.
+// SetProfile is the command that changes the cluster's profile. A change from MultiRegion to OneRegion first sets the interim state
+// LeavingMultiRegion, which FinishProfile ends. The outcome is Stale for a change while nodes may hold longer leases, so that the leader
+// never has to restart its wait for those leases to expire.
 type SetProfile struct{ Profile uint8 }
 
 func (*SetProfile) Kind() Kind { return KindSetProfile }
@@ -60,8 +60,8 @@ func (s *SetProfile) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// FinishProfile changes LeavingMultiRegion to OneRegion, and ShorteningLeases to MultiRegion. The leader commits it when every longer
-// lease has expired. The outcome is Stale for any other profile.
+// FinishProfile is the command that changes the cluster's profile from LeavingMultiRegion to OneRegion, and ShorteningLeases to
+// MultiRegion. The leader commits it when every longer lease has expired. The outcome is Stale for any other profile.
 type FinishProfile struct{}
 
 func (*FinishProfile) Kind() Kind { return KindFinishProfile }

@@ -16,8 +16,8 @@ type Record struct {
 
 func (r *Record) size() int { return len(r.Name) + len(r.Data) }
 
-// PutRecord creates or replaces a record. The outcome is Stale if Expect is set and differs from the record's version, and Full if the
-// table would exceed MaxRecords or MaxRecordBytes.
+// PutRecord is the command that creates or replaces a [Record]. The outcome is Stale if Expect is set and differs from the record's
+// version, and Full if the table would exceed MaxRecords or MaxRecordBytes.
 type PutRecord struct {
 	Name   string
 	Expect uint64 // expected Record.Version, or 0 to write unconditionally
@@ -55,7 +55,7 @@ func (p *PutRecord) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DeleteRecords removes the named record and all records whose names start with Name + "/".
+// DeleteRecords is the command that removes the named record and all records whose names start with Name + "/".
 type DeleteRecords struct{ Name string }
 
 func (*DeleteRecords) Kind() Kind { return KindDeleteRecords }
@@ -78,8 +78,8 @@ func hasPathPrefix(name, root string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
-// TakeLock acquires a lock on behalf of a lease. The lease holds the lock until DropLock is applied or the lease ends. The
-// outcome is Held if the lock is already taken, even by the same lease, and Stale if the lease has ended.
+// TakeLock is the command that acquires a named lock in the table on behalf of a lease. The lease holds the lock until DropLock is applied
+// or the lease ends. The outcome is Held if the lock is already taken, even by the same lease, and Stale if the lease has ended.
 type TakeLock struct {
 	Name  string
 	Lease wire.LeaseID
@@ -105,7 +105,7 @@ func (l *TakeLock) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DropLock releases a lock. The outcome is Stale unless Lease holds the lock.
+// DropLock is the command that releases a named lock in the table. The outcome is Stale unless Lease holds the lock.
 type DropLock struct {
 	Name  string
 	Lease wire.LeaseID

@@ -17,9 +17,9 @@ const (
 	maxResultBytes = 128 << 10
 )
 
-// Request ensures that a group of commands is applied at most once, so that a proposer can retry after a lost response. The
-// group extends to the next Request or to the end of the entry. If the Request is a duplicate, its result has Known set and
-// its commands return their original results.
+// Request is a command that heads a group of commands and ensures that the group is applied at most once, so that a proposer can retry
+// after a lost response. The group extends to the next Request or to the end of the entry. If the Request is a duplicate, its result has
+// Known set and its commands return their original results.
 //
 // The outcome is Stale if the lease has ended or the counter is too old. The group's commands are then Stale too, although
 // they may have been applied earlier.

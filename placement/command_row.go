@@ -2,7 +2,8 @@ package placement
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// Mode says whether a new row starts as confirmed, as waiting for its backend to accept the room, or as that of a room that may not exist.
+// Mode is the state in which Create adds a row: firm (confirmed), pending (the backend has yet to accept the room) or tentative (the room
+// may not exist).
 type Mode uint8
 
 // These are the valid values of Create.Mode.
@@ -12,8 +13,8 @@ const (
 	TentativeRow             // a client has asked for the room, which may not exist
 )
 
-// Create adds a row that assigns a new room to a live backend, and returns its epoch. The outcome is Stale if the room already has a row,
-// NoBackend if the backend is gone or belongs to another app, and Full if the app is at its room limit.
+// Create is the command that adds a row that assigns a new room to a live backend, and returns its epoch. The outcome is Stale if the room
+// already has a row, NoBackend if the backend is gone or belongs to another app, and Full if the app is at its room limit.
 type Create struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -54,8 +55,8 @@ func (n *Create) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Epoch: epoch}
 }
 
-// Move assigns a room to another backend in a new epoch, after its backend is gone. The row's epoch must equal Expect. A pending or
-// tentative row keeps that state. Row.Taint records the old backend's name, unless the new backend has the same name.
+// Move is the command that assigns a room to another backend in a new epoch, after its backend is gone. The row's epoch must equal Expect.
+// A pending or tentative row keeps that state. Row.Taint records the old backend's name, unless the new backend has the same name.
 type Move struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -97,7 +98,8 @@ func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index u
 }
 
 // assignRow assigns row to the backend in slot, reports the move, and returns the new epoch. Unlike moveRow, it leaves the taint unchanged.
-// It updates the room's memo and home, ends the need for a version if that changes, and drops the old backend if it is gone and now empty.
+// It updates the room's memo and home, and clears flagVersionRequired if the new backend has another version. It drops the old backend if
+// that is gone and has no rows left.
 func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
 	c.reportRow(Unassigned, row)
 	from := row.backend
@@ -119,7 +121,8 @@ func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index
 	return row.epoch
 }
 
-// Confirm clears a row's pending or tentative state, because the backend has accepted the room. The outcome is Stale for another epoch.
+// Confirm is the command that clears a row's pending or tentative state, because the backend has accepted the room. The outcome is Stale
+// for another epoch.
 type Confirm struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -143,8 +146,9 @@ func (f *Confirm) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Remove deletes a row that is pending or tentative, or whose backend is gone. It leaves a memo if the row was confirmed or the room has a
-// reminder. The outcome is Stale for any other row, or if Epoch does not match. Removing a missing row succeeds.
+// Remove is the command that deletes a row that is pending or tentative, or whose backend is gone. It leaves a memo if the row was
+// confirmed or the room has a reminder. The outcome is Stale for any other row, or if Epoch does not match. Removing a missing row
+// succeeds.
 type Remove struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -166,9 +170,9 @@ func (m *Remove) apply(c *tableState, index uint64) Result {
 	return c.removeRow(m.App, row, known, leavesMemo, m.Epoch, index)
 }
 
-// Release deletes the row of a room that its backend has given up. Unless the row was pending, it leaves a memo of the room's version and
-// store, and keeps its home. Unlike Remove, it takes a row in any state. The outcome is Stale if the row has another epoch. Releasing a
-// missing row succeeds.
+// Release is the command that deletes the row of a room that its backend has given up. Unless the row was pending, it leaves a memo of the
+// room's version and store, and keeps its home. Unlike Remove, it takes a row in any state. The outcome is Stale if the row has another
+// epoch. Releasing a missing row succeeds.
 type Release struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -210,8 +214,8 @@ func (c *tableState) removeRow(app wire.AppID, row storedRow, known, leavesMemo 
 	return Result{Outcome: Done}
 }
 
-// Untaint clears a row's Taint, because the named backend has dropped its stale copy of the room and need no longer be avoided. It has
-// no effect if Row.Taint names another backend.
+// Untaint is the command that clears a row's Taint, because the named backend has dropped its stale copy of the room and need no longer be
+// avoided. It has no effect if Row.Taint names another backend.
 type Untaint struct {
 	App         wire.AppID
 	Room        wire.RoomID
@@ -235,9 +239,9 @@ func (u *Untaint) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Claim gives a room back, in a new epoch, to a native backend that still has the room in memory, and confirms its row. The claim succeeds
-// if the row's backend is gone and the row's epoch equals Held. It also succeeds, and adds a row, if the row is missing, Held belongs to an
-// earlier cluster generation, and the app is below its room limit.
+// Claim is the command that gives a room back, in a new epoch, to a native backend that still has the room in memory from the epoch Held.
+// It also confirms the row. The claim succeeds if the row's backend is gone and the row's epoch equals Held. It also succeeds, and adds a
+// row, if the row is missing, Held belongs to an earlier cluster generation, and the app is below its room limit.
 type Claim struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -329,8 +333,8 @@ func (e *appEntry) roomLimit() int {
 	return int(min(e.settings.MaxRooms, maxRooms))
 }
 
-// RequireVersion records in a room's row that a client requires the version of the room's backend, by setting Row.VersionRequired. The
-// outcome is Stale if the row is missing or has another epoch.
+// RequireVersion is the command that records in a room's row that a client requires the version of the room's backend, by setting
+// Row.VersionRequired. The outcome is Stale if the row is missing or has another epoch.
 type RequireVersion struct {
 	App   wire.AppID
 	Room  wire.RoomID

@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// RegisterStored registers a backend as RegisterAttempt does, and also records the ID of the backend's store. A backend that reattaches
-// cannot change its store.
+// RegisterStored is a RegisterAttempt command that also records the ID of the backend's store. A backend that reattaches cannot change its
+// store.
 type RegisterStored struct {
 	RegisterAttempt
 	Store wire.StoreID
@@ -33,8 +33,9 @@ func (g *RegisterStored) apply(c *tableState, index uint64) Result {
 	return result
 }
 
-// FillStore records the store of a backend that has registered below MemosLevel, unless it has one. It then gives that store to an app that
-// has none, and marks the app as having rooms without memos. The outcome is NoBackend if the backend is gone.
+// FillStore is the command that records the store of a backend that has registered below MemosLevel, unless the table already knows that
+// backend's store. It then gives the store to the backend's app if that has none, and marks the app as having rooms without memos. The
+// outcome is NoBackend if the backend is gone.
 type FillStore struct {
 	Backend wire.BackendID
 	Store   wire.StoreID
@@ -75,9 +76,9 @@ func (c *tableState) fillStore(slot uint32, store wire.StoreID, isOlderBackend b
 	}
 }
 
-// AdoptStore makes the store of a live backend the app's store, and declares that this store has all of the app's stored rooms: memos and
-// gone backends that name a store now name this one. If the backend has no store, any backend may take any room. The outcome is NoBackend
-// if the backend is gone or belongs to another app.
+// AdoptStore is the command that makes the store of a live backend the app's store, and declares that this store has all of the app's
+// stored rooms: memos and gone backends that name a store now name this one. If the backend has no store, any backend may take any room.
+// The outcome is NoBackend if the backend is gone or belongs to another app.
 type AdoptStore struct {
 	App     wire.AppID
 	Backend wire.BackendID

@@ -5,9 +5,9 @@ import "github.com/trunkline-edge/trunkline/wire"
 // TransferLevel is the feature level from which rooms can move on command.
 const TransferLevel = 2
 
-// Transfer assigns a firm row to another backend in a new epoch, after its live backend has saved and released the room. The row's epoch
-// must equal Expect. Gen must be the old backend's generation, because a backend that has reattached may have loaded the room again.
-// The old backend keeps no copy, so Row.Taint does not change. The outcome is NoBackend if the target is gone, belongs to
+// Transfer is the command that assigns a confirmed row to another backend in a new epoch, after its live backend has saved and released the
+// room. The row's epoch must equal Expect. Gen must be the old backend's generation, because a backend that has reattached may have loaded
+// the room again. The old backend keeps no copy, so Row.Taint does not change. The outcome is NoBackend if the target is gone, belongs to
 // another app or lacks the room's required version.
 type Transfer struct {
 	App    wire.AppID
@@ -51,8 +51,8 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Epoch: c.assignRow(t.App, row, slot, index)}
 }
 
-// ReleaseAttached deletes a room's row as Release does, for a backend that has asked for that on its tunnel of generation Gen. The outcome
-// is Stale if the backend has reattached, because it may then have loaded the room again.
+// ReleaseAttached is the command that deletes a room's row as Release does, for a backend that has asked for that on its tunnel of
+// generation Gen. The outcome is Stale if the backend has reattached, because it may then have loaded the room again.
 type ReleaseAttached struct {
 	Release
 	Gen wire.Gen

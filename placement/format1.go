@@ -4,10 +4,10 @@ import (
 	"slices"
 )
 
-// This file reads the snapshots and log entries of format 1, which the release 06d001e9 wrote. It rewrites their bytes for the
+// This file reads the snapshots and log entries of format 1, which an early release (06d001e9) wrote. It rewrites their bytes for the
 // current decoders. Format 1 has no public keys of secrets, so those keys are zero until a FillKey stores them.
 
-// format1 is the version byte of both snapshots and entries.
+// format1 is the value of the version byte in the snapshots and log entries of that oldest format.
 const format1 = 1
 
 // upgradeFormat1Section converts a snapshot section of format 1 to the tag and payload that it has in the format oldestVersion. Only the

@@ -69,8 +69,8 @@ func (c *tableState) homeOf(e *appEntry, row storedRow) Home {
 }
 
 // Destination returns the region in which a room should get its next backend, and the home that the room then has. A room with a row goes
-// to its home, and one of which nothing is known to the home or region in ask. For a released room, who asks and who has chosen the home
-// decide between its recorded home, the region in which it last ran, and the regions in ask.
+// to its home. A room with neither a row nor a home record goes to ask.NamedHome, or else to ask.AskerRegion. A released room goes to its
+// recorded home, to the region in which it last ran, or to a region in ask, depending on ask.Asker and on who has chosen the home.
 func (t *Table) Destination(app wire.AppID, room wire.RoomID, ask Ask) (region string, home Home) {
 	c, done := t.readLock()
 	defer done()
@@ -141,8 +141,9 @@ func (c *tableState) spansRegions() bool {
 	return false
 }
 
-// CreateWithHome assigns a new room to a backend as Create does, and also sets the room's home and whether it requires its backend's
-// version. With the mode FirmRow, the create needs no second commit to confirm the row, and is listed as the change RoomCreated.
+// CreateWithHome is the command that assigns a new room to a backend as Create does, and also sets the room's home and whether it requires
+// its backend's version. With the mode FirmRow, the create needs no second commit to confirm the row, and is listed as the change
+// RoomCreated.
 type CreateWithHome struct {
 	Create
 	Home            Home
@@ -182,8 +183,8 @@ func (n *CreateWithHome) apply(c *tableState, index uint64) Result {
 	return result
 }
 
-// SetHome changes the home of a room. If Home has no region, the room's release will drop its home, as is right for a deleted room. The
-// outcome is Stale if the row does not have Epoch, or if a HomeOfPlayers would replace a HomeNamed or a HomeOfOperator.
+// SetHome is the command that changes the home of a room. If Home has no region, the room's release will drop its home, as is right for a
+// deleted room. The outcome is Stale if the row does not have Epoch, or if a HomeOfPlayers would replace a HomeNamed or a HomeOfOperator.
 type SetHome struct {
 	App   wire.AppID
 	Room  wire.RoomID

@@ -13,7 +13,7 @@ const (
 	MaxHomes = 1 << 16
 	// homeEvictBatch is how far below MaxHomes an eviction goes, so that the table rarely has to sort the records.
 	homeEvictBatch = MaxHomes / 4
-	// maxSectionHomes keeps a section of homes below 1 MiB.
+	// maxSectionHomes is the most home records in one section of a snapshot, which keeps that section below 1 MiB.
 	maxSectionHomes = 1 << 12
 )
 
@@ -38,7 +38,8 @@ func (c *tableState) setHome(e *appEntry, row storedRow, home Home) {
 	}
 }
 
-// keepHomeOnMove records a room's home before the room moves to a backend outside it, whose region would otherwise pass for the home.
+// keepHomeOnMove records a room's home before the room moves to a backend in another region. Without the record, that backend's region
+// would count as the home.
 func (c *tableState) keepHomeOnMove(e *appEntry, row storedRow, to *Backend) {
 	if home := c.homeOf(e, row); home.Region != to.Region {
 		c.putHome(e, row, home)

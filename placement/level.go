@@ -60,8 +60,9 @@ func (t *Table) Level() uint16 {
 	return c.level
 }
 
-// RaiseLevel raises the table's feature level. A node that does not support the new level fails to apply the entry. The outcome is Stale
-// unless the level increases. When a MultiRegion cluster with open leases reaches ShortLeasesLevel, its profile becomes ShorteningLeases.
+// RaiseLevel is the command that raises the table's feature level. A node that does not support the new level fails to apply the entry. The
+// outcome is Stale unless the level increases. When a MultiRegion cluster with open leases reaches ShortLeasesLevel, its profile becomes
+// ShorteningLeases.
 type RaiseLevel struct{ Level uint16 }
 
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// appsBy finds listed apps by a name or a secret. The table does not enforce that a key is unique, so a key has a list of
-// apps, sorted by ID.
+// appsBy maps a key, which is a name or a secret's hash, to the listed apps that have it. The table does not enforce that a key is unique,
+// so a key has a list of apps, sorted by ID.
 type appsBy[K comparable] map[K][]wire.AppID
 
 func (m appsBy[K]) add(key K, app wire.AppID) {
@@ -23,8 +23,8 @@ func (m appsBy[K]) remove(key K, app wire.AppID) {
 	}
 }
 
-// listedApps indexes the listed apps by name and by the hashes of their secrets. Remove an app before its name or its secret hashes change,
-// and add it afterwards.
+// listedApps indexes the listed apps by name and by the hashes of their secrets. Remove an app from the index before its name or its secret
+// hashes change, and add it afterwards.
 type listedApps struct {
 	byName   appsBy[string]
 	bySecret appsBy[[32]byte]

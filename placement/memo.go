@@ -106,7 +106,7 @@ func (e *appEntry) evictOldestMemos() {
 	}
 }
 
-// maxSectionMemos keeps a section of memos below 512 KiB.
+// maxSectionMemos is the most memos in one section of a snapshot, which keeps that section below 512 KiB.
 const maxSectionMemos = 1 << 12
 
 // writeMemos writes the rooms' memos in sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.

@@ -86,9 +86,9 @@ func (t *Table) AwaitsStore(app wire.AppID, room wire.RoomID) bool {
 	return len(open) > 0 && !slices.ContainsFunc(open, func(c Candidate) bool { return needs.AllowsStore(c.Store) })
 }
 
-// ReserveVersion makes the table remember the version of a room's backend for players who still wait, and precedes the room's release.
-// Until the room has its next backend, Needs then reports that version, whether or not the room has a reminder. The outcome is Stale
-// unless the row has Epoch.
+// ReserveVersion is the command that makes the table remember the version of a room's backend for players who still wait, and precedes the
+// room's release. Until the room has its next backend, Needs then reports that version, whether or not the room has a reminder. The outcome
+// is Stale unless the row has Epoch.
 type ReserveVersion struct {
 	App   wire.AppID
 	Room  wire.RoomID

@@ -31,11 +31,11 @@ func newReminder(app wire.AppID, room wire.RoomID, value int64, retries retrySet
 // Held reports whether the reminder has no time and is due at once. Only the room's store then knows the alarm's time.
 func (r Reminder) Held() bool { return r.At == 0 }
 
-// reminderSet has the reminders of one app. A positive value is a time. A negative value marks a held reminder, and is the negated
-// log index of its last HoldReminder.
+// reminderSet maps an app's rooms to their reminders. A positive value is the due time, in Unix milliseconds. A negative value marks a held
+// reminder, and is the negated log index of its last HoldReminder.
 type reminderSet map[wire.RoomID]int64
 
-// Reminder returns a room's reminder.
+// Reminder returns a room's reminder, or false if the room has none.
 func (t *Table) Reminder(app wire.AppID, room wire.RoomID) (Reminder, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -68,8 +68,8 @@ func (t *Table) Reminders(app wire.AppID) iter.Seq[Reminder] {
 	}
 }
 
-// RestingRooms returns an app's rooms that have a reminder but no row: the first limit of them from the ID from on, in the order of
-// their IDs. The Row of each is zero.
+// RestingRooms returns an app's rooms that have a reminder but no row: at most limit of them, sorted by ID, and none with an ID below from.
+// The Row of each is zero.
 func (t *Table) RestingRooms(app wire.AppID, from wire.RoomID, limit int) []Room {
 	return firstRooms(limit, func(yield func(Room) bool) {
 		for r := range t.Reminders(app) {
@@ -109,7 +109,8 @@ func (c *tableState) removeReminder(e *appEntry, room wire.RoomID) {
 	c.recordChange(Change{Kind: ReminderChanged, App: e.id, Room: room})
 }
 
-// HoldReminder makes a room's reminder due at once. The outcome is Stale unless the row has Epoch and a live backend.
+// HoldReminder is the command that gives a room a reminder that is due at once, in place of any other. The outcome is Stale unless the row
+// has Epoch and a live backend.
 type HoldReminder struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -134,8 +135,8 @@ func (h *HoldReminder) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Rest removes a room's row as ReleaseAttached does, and if that succeeds, sets the room's reminder to the time at which the room must be
-// loaded again. Without a row it changes nothing, because a later Rest may have set the reminder since.
+// Rest is the command that removes a room's row as ReleaseAttached does, and if that succeeds, sets the room's reminder to the time at
+// which the room must be loaded again. Without a row it changes nothing, because a later Rest may have set the reminder since.
 type Rest struct {
 	ReleaseAttached
 	At int64 // Unix milliseconds, or 0 to remove the reminder
@@ -182,8 +183,8 @@ func (r *Rest) applyWithRetry(c *tableState, index uint64, retry int64) Result {
 	return r.ReleaseAttached.apply(c, index)
 }
 
-// CancelReminder removes a room's reminder on an operator's command. The alarm stays in the store, and fires when something else
-// loads the room. The outcome is Stale if the room has no reminder.
+// CancelReminder is the command with which an operator removes a room's reminder. The alarm stays in the store, and fires when something
+// else loads the room. The outcome is Stale if the room has no reminder.
 type CancelReminder struct {
 	App  wire.AppID
 	Room wire.RoomID

@@ -42,8 +42,8 @@ func (e *appEntry) removeRetry(room wire.RoomID) {
 	}
 }
 
-// RestWithRetry is a Rest of a room that must also be loaded to retry a failed post or alarm. At is only the time of its alarm, or 0 if
-// it has none.
+// RestWithRetry is the variant of the command Rest for a room that must also be loaded to retry a failed post or alarm. At is only the time
+// of its alarm, or 0 if it has none.
 type RestWithRetry struct {
 	Rest
 	Retry int64 // Unix milliseconds, above 0

@@ -57,7 +57,8 @@ type Placed struct {
 	Epoch   wire.Epoch
 }
 
-// PlaceRequest asks for a room to be assigned to a live backend, with hints for the region and the version, and a backend to avoid.
+// PlaceRequest is the argument with which a node asks cluster.Proposer for a room to be assigned to a live backend, with hints for the
+// region and the version, and a backend to avoid.
 type PlaceRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
@@ -66,11 +67,11 @@ type PlaceRequest struct {
 	Asker   Asker
 	Avoid   wire.BackendID
 	Version string // backend version for a room that needs a backend, if any; needs VersionsLevel
-	// KeepRemoved makes Place return a zero Row instead of retrying if the new row is removed during the call.
+	// KeepRemoved, if true, makes cluster.Proposer.Place return a zero Row instead of retrying if the new row is removed during the call.
 	KeepRemoved bool
 }
 
-// RegisterRequest asks for a backend to be attached to the node that holds its tunnel.
+// RegisterRequest is the argument with which a node asks cluster.Proposer to attach a backend whose tunnel that node holds.
 type RegisterRequest struct {
 	App         wire.AppID
 	Key         [32]byte // public token key, stored only if the registration creates the app

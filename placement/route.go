@@ -28,8 +28,8 @@ const (
 	maxRouteText  = 255
 )
 
-// Route gives a host name to an app, with the rules, default room and login setting for that host. The table does not interpret Rules,
-// DefaultRoom and ServerLogin.
+// Route is the table's entry that gives a host name to an app, with the rules, default room and login setting for that host. The table does
+// not interpret Rules, DefaultRoom and ServerLogin.
 type Route struct {
 	Host        string // lowercase ASCII; may begin with "*."
 	App         wire.AppID
@@ -65,8 +65,8 @@ type Routes struct {
 // Routes returns the current routes, and the same pointer until they change. It is lock-free and does not allocate.
 func (t *Table) Routes() *Routes { return t.state.Load().routes.Load() }
 
-// Rival returns a route that belongs to a different app, and whose host is the given host, or a parent domain or subdomain of it.
-// Browsers can share cookies between such hosts. A wildcard counts as its domain.
+// Rival returns a route that belongs to a different app, and whose host is the given host, or a parent domain or subdomain of it. Browsers
+// can share cookies between such hosts. A wildcard counts as its domain. Rival returns false if there is no such route.
 func (r *Routes) Rival(app wire.AppID, host string) (Route, bool) {
 	own := "." + strings.TrimPrefix(host, "*.")
 	for _, other := range r.All {
@@ -109,8 +109,8 @@ func (c *tableState) putRoute(route Route) Outcome {
 	return Done
 }
 
-// PutRoute creates or replaces a route, with the entry's index as its Version. The outcome is NoApp unless the app is listed, Stale if the
-// route has a [Routes.Rival], and Full if a new route would exceed MaxRoutes.
+// PutRoute is the command that creates or replaces a route, with the entry's index as its Version. The outcome is NoApp unless the app is
+// listed, Stale if the route has a [Routes.Rival], and Full if a new route would exceed MaxRoutes.
 type PutRoute struct{ Route }
 
 func (*PutRoute) Kind() Kind { return KindPutRoute }
@@ -123,7 +123,7 @@ func (p *PutRoute) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: c.putRoute(route)}
 }
 
-// DeleteRoute removes a route. The outcome is Stale unless the app has a route for the host.
+// DeleteRoute is the command that removes an app's route for a host. The outcome is Stale unless the app has a route for the host.
 type DeleteRoute struct {
 	App  wire.AppID
 	Host string

@@ -185,7 +185,8 @@ func (s *shard) unchangedSince(version uint64) bool {
 	return version&1 == 0 && s.version.Load() == version
 }
 
-// yieldToWriter yields the processor after repeated failed reads, in case the writer was preempted during an update.
+// yieldToWriter yields the processor once a lock-free read has failed more than 16 times, in case the writer was preempted during an
+// update.
 func yieldToWriter(try int) {
 	if try >= 16 {
 		runtime.Gosched()

@@ -196,7 +196,7 @@ func (k *Key) layout(c *codec) {
 	c.text(&k.ID, MaxKeyID).array(k.Public[:]).lease(&k.Lease).i64(&k.Retired)
 }
 
-// sortSlots returns the used slots in sorted order, and the position of each slot in that order.
+// sortSlots returns the slot numbers below n for which used returns true, sorted by compare, and the position of each slot in that order.
 func sortSlots(n int, used func(int) bool, compare func(a, b int) int) (slots []int, place []uint32) {
 	for i := range n {
 		if used(i) {

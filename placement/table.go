@@ -76,7 +76,7 @@ func (t *Table) decodeAndApply(index uint64, entry []byte, dst []Result, decode 
 	return dst, nil
 }
 
-// publishAndUnlock makes index visible to readers, releases t.mu and then wakes the callers of Changed.
+// publishAndUnlock stores index as that of the last applied entry, releases t.mu and then wakes the callers of Changed.
 func (t *Table) publishAndUnlock(index uint64) {
 	t.index.Store(index)
 	woken := t.changed
@@ -87,7 +87,8 @@ func (t *Table) publishAndUnlock(index uint64) {
 	}
 }
 
-// Lookup returns a room's row, including the current state of its backend. It is lock-free and does not allocate.
+// Lookup returns a room's row, including the current state of its backend, or false if the room has no row. It is lock-free and does not
+// allocate.
 func (t *Table) Lookup(app wire.AppID, room wire.RoomID) (Row, bool) {
 	return t.state.Load().lookup(app, room)
 }

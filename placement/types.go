@@ -106,13 +106,14 @@ type Key struct {
 	Retired int64
 }
 
-// NodeOfKey returns the node that has published a token key: the part of the key's ID, NODE.BOOT, before its last dot, or "" without one.
+// NodeOfKey returns the ID of the node that has published a token key. A key's ID has the form NODE.BOOT, so that is the part before the
+// last dot, or "" if there is no dot.
 func NodeOfKey(id string) string { return id[:max(0, strings.LastIndexByte(id, '.'))] }
 
 // Switch is a boolean setting that can defer to the node's default.
 type Switch uint8
 
-// Default uses the node's setting. On and Off override that setting.
+// These are the values of a Switch. Default uses the node's setting. On and Off override that setting.
 const (
 	Default Switch = iota
 	On
@@ -128,15 +129,17 @@ type AppSettings struct {
 	Greeting    bool   // send a CONNECTED frame to each legacy backend that registers
 	URLTokens   Switch // whether legacy clients may pass their token in the URL
 	PinnedLogin json.RawMessage
-	// FollowPlayers lets rooms move to the region of their users. A plain SetApp does not store it.
+	// FollowPlayers, if true, lets the app's rooms move to the region of their users. The plain command SetApp does not store it.
 	FollowPlayers bool
-	// RoomsEndWithBackend ends the rooms of a backend that is gone, instead of moving them. It needs SetAppOptions.
+	// RoomsEndWithBackend, if true, ends the rooms of a backend that is gone, instead of moving them. Only the commands SetAppOptions and
+	// SetAppHTTP store it.
 	RoomsEndWithBackend bool
-	// ServeWithoutQuorum keeps the rooms running on a node whose lease has expired. It needs SetAppOptions.
+	// ServeWithoutQuorum, if true, keeps the app's rooms running on a node whose lease has expired. Only the commands SetAppOptions and
+	// SetAppHTTP store it.
 	ServeWithoutQuorum bool
 	// MaxBody is the maximum size of a streamed request body in bytes. Only SetAppHTTP stores it.
 	MaxBody uint64
-	// Compression lets the clients of SDK backends use permessage-deflate. Only SetAppHTTP stores it.
+	// Compression, if true, lets the clients of SDK backends use permessage-deflate. Only the command SetAppHTTP stores it.
 	Compression bool
 }
 
@@ -164,7 +167,8 @@ type App struct {
 	Rooms     int
 	Reminders int
 	Live      int // number of live backends
-	// Store is the store of the first backend that had a store and took a room, unless AdoptStore has changed it. It is 0 before then.
+	// Store identifies the app's store: that of its first backend that had a store and took a room, unless AdoptStore has changed it. It is
+	// 0 before then.
 	Store wire.StoreID
 }
 

@@ -19,7 +19,7 @@ func (c *tableState) backend(slot uint32) Backend {
 	return backend
 }
 
-// Backend returns a backend by ID. A backend that is gone stays in the table while it has rows.
+// Backend returns a backend by ID, or false if the table lacks it. A backend that is gone stays in the table while it has rows.
 func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -30,8 +30,8 @@ func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	return c.backend(slot), true
 }
 
-// BackendByName returns the live backend with the given app, name, protocol and incarnation. Legacy backends have a zero
-// incarnation.
+// BackendByName returns the live backend with the given app, name, protocol and incarnation, or false if there is none. Legacy backends
+// have a zero incarnation.
 func (t *Table) BackendByName(app wire.AppID, backendName string, native bool, incarnation [16]byte) (Backend, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -253,7 +253,7 @@ func (t *Table) shardRows(i int, dst []Room) []Room {
 	return dst
 }
 
-// Stats counts the table's rows, apps, live and gone backends, node leases, token keys and reminders.
+// Stats holds the counts of the table's rows, apps, live and gone backends, node leases, token keys and reminders.
 type Stats struct {
 	Rows, Apps, Backends, Gone, Leases, Keys int
 	Reminders, Resting                       int // Resting counts the reminders of rooms without a row

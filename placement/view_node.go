@@ -16,7 +16,7 @@ func (t *Table) Leases() []Lease {
 	return slices.Clone(c.leases)
 }
 
-// Lease returns the node lease with the given ID, if it is open.
+// Lease returns the node lease with the given ID, or false if no such lease is open.
 func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -26,7 +26,8 @@ func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
 	return Lease{}, false
 }
 
-// NodeInfo looks up a node by ID. The table retains every node that has ever had a lease or a pinned key.
+// NodeInfo returns the record of the node with the given ID, or false for an unknown node. The table retains every node that has ever had a
+// lease or a pinned key.
 func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -50,7 +51,7 @@ func (t *Table) Cluster() ClusterInfo {
 	return c.cluster
 }
 
-// Key returns the public token key with the given ID.
+// Key returns the public token key with the given ID, or false if there is none.
 func (t *Table) Key(kid string) (Key, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -82,7 +83,7 @@ func (t *Table) Generation() uint32 { return t.Cluster().Generation }
 // Incarnation returns the cluster's random ID, or zero before Form.
 func (t *Table) Incarnation() [16]byte { return t.Cluster().Incarnation }
 
-// Record returns the record with the given name.
+// Record returns the record with the given name, or false if there is none.
 func (t *Table) Record(name string) (Record, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -104,7 +105,7 @@ func (t *Table) Records(root string) []string {
 	return names
 }
 
-// LockHolder returns the node lease that holds a lock.
+// LockHolder returns the node lease that holds the named lock. held is false if the lock is free.
 func (t *Table) LockHolder(name string) (holder wire.LeaseID, held bool) {
 	c, done := t.readLock()
 	defer done()
