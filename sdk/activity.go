@@ -35,7 +35,7 @@ type tickMeter struct {
 	previous, current tickCount
 }
 
-// tickCount is the number and the total duration of the ticks that began after since.
+// tickCount holds the number and the total duration of the ticks in one window, which starts at the time in the field since.
 type tickCount struct {
 	since time.Time
 	ticks uint64

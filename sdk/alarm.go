@@ -21,7 +21,7 @@ const (
 	alarmNear = 3 * time.Second
 )
 
-// AlarmInfo tells a run of Handlers.Alarm how often the same alarm has failed before.
+// AlarmInfo is the argument that tells Handlers.Alarm how often the same alarm has failed before.
 type AlarmInfo struct {
 	// Retries is the number of earlier runs for this alarm that have failed or crashed their backend, up to 255.
 	Retries int
@@ -376,7 +376,8 @@ func (a *roomAlarm) isReady() bool {
 	return a.canRun() && a.left() <= 0 && isStored && a.stored.IsCommitted(a.ranAt)
 }
 
-// take unsets and returns the alarm if it is ready. Otherwise the alarm is scheduled again, at the latest after its commit.
+// take unsets and returns the alarm if it is ready. Otherwise it returns false, and the alarm is scheduled again, at the latest after its
+// commit.
 func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

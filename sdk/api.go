@@ -29,7 +29,7 @@ type API struct {
 	App string
 	// BackendVersion, if set, makes Create choose a backend with that BackendConfig.Version.
 	BackendVersion string
-	// Region, if set, is the home of the rooms that Create creates. They run there whenever it has a backend.
+	// Region, if set, names the home region of the rooms that Create creates. They run there whenever that region has a backend.
 	Region string
 	// HTTPClient sends the requests. The default is http.DefaultClient.
 	HTTPClient *http.Client

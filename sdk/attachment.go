@@ -28,7 +28,7 @@ type attachment struct {
 
 	notes noteExchange // noteExchange says what guards its fields
 
-	// Owned by the tunnel's reader.
+	// Only the goroutine that reads the tunnel uses these fields.
 	inputs   map[uint32]*inboundChannel // by channel, until the node has closed it
 	requests map[uint32]*request        // by channel, like inputs
 	traces   map[wire.RoomID]*roomTrace // of the rooms that are about to be loaded
@@ -48,7 +48,7 @@ type inboundChannel struct {
 	channel uint32
 	session *Session
 
-	// Owned by the tunnel's reader.
+	// These fields belong to the goroutine that reads the tunnel.
 	nextSeq         uint64          // the number that the next reliable message must have
 	resendRequested bool            // a resend from nextSeq has been requested
 	silent          bool            // the node has reported that the client does not answer
@@ -104,7 +104,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			restRooms(att.b.allRooms())
 			att.tun.Close("going_away")
 		case <-att.flushRequests:
-			// Yield first, so that other rooms can buffer their output and share this write.
+			// Yield the processor before the flush, so that other rooms can buffer their output and share this write.
 			runtime.Gosched()
 			att.tun.Flush()
 		case <-resume.C:
@@ -260,8 +260,8 @@ func (att *attachment) Repeat(channel uint32, seq uint64) {
 	}
 }
 
-// AckNow has a room commit a client's messages up to seq, and so acknowledge them, without waiting for BackendConfig.SaveEvery. It does
-// nothing for a room without a store, or if they are acknowledged already.
+// AckNow is called when the node wants an acknowledgement at once. It has the room commit a client's messages up to seq, and so acknowledge
+// them, without waiting for BackendConfig.SaveEvery. It does nothing for a room without a store, or if they are acknowledged already.
 func (att *attachment) AckNow(channel uint32, seq uint64) {
 	in := att.inputs[channel]
 	if in == nil || in.session.room.stored == nil {
@@ -352,7 +352,7 @@ func (att *attachment) Released(id wire.RoomID, epoch wire.Epoch) { att.evict(id
 // NotOwner is called when the node says that a room belongs to another backend. It evicts the room from memory, and ends its uplink.
 func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.evict(id, epoch) }
 
-// CreateCanceled evicts and deletes a room whose creator will not learn its ID.
+// CreateCanceled is called when the node says that a new room's creator will not learn the room's ID. It evicts and deletes that room.
 func (att *attachment) CreateCanceled(id wire.RoomID, epoch wire.Epoch) {
 	if r := att.b.findRoom(id, epoch); r != nil {
 		r.life.createCanceled.Store(true)
@@ -373,9 +373,9 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 	att.tun.Uplink(id, epoch).End()
 }
 
-// SaveRoom saves and releases a room after its queued messages, and first runs Handlers.Moving if that is set. A room that is not in memory
-// is released at once. While the store has failed, any room is evicted and released at once without a save, because the room's worker may
-// hang, and its clients resend all messages that were not committed.
+// SaveRoom is called when the node wants a room back. It saves and releases the room after its queued messages, and first runs
+// Handlers.Moving if that is set. A room that is not in memory is released at once. While the store has failed, any room is evicted and
+// released at once without a save, because the room's worker may hang, and its clients resend all messages that were not committed.
 func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	switch r := att.b.findRoom(id, epoch); {
 	case r == nil:
@@ -397,8 +397,8 @@ func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// RoomHandled tells a room the number of a client's last message that its previous backend has handled, and keeps that number among the
-// room's ended sessions. It loads the room if necessary.
+// RoomHandled is called when the node passes on the number of a client's last message that a room's previous backend has handled. It keeps
+// that number among the room's ended sessions. It loads the room if necessary.
 func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Handled) {
 	r, created := att.b.findOrCreateRoom(att, id, epoch)
 	if created {
@@ -437,8 +437,9 @@ func (att *attachment) sendNotice(n tunnel.Notice) {
 	att.scheduleFlush()
 }
 
-// Noticed handles a notice from the node. Depending on its type, it answers a request for a room's activity or for a check, takes a part of
-// a note, wakes those who wait to hear that a room stays, or tells the agent to stop a room's process or that a room has started elsewhere.
+// Noticed handles a notice from the node. Depending on the notice's type, it answers tunnel.AskActivity or tunnel.AskCheck, passes a
+// tunnel.NotePart to att.notes, wakes the goroutines that wait to hear that a room stays on this backend, or tells the agent to stop a
+// room's process or that a room has started elsewhere.
 func (att *attachment) Noticed(n tunnel.Notice) {
 	switch n := n.(type) {
 	case tunnel.AskActivity:
