@@ -135,7 +135,8 @@ func refusalCode(err error) wire.Code {
 	return wire.CodeProtocol
 }
 
-// maxExtras is how many entries in a backend's list of rooms may be no rooms, but carry its store, attempt and grace period (wire.Extras).
+// maxExtras is the most entries in a backend's list of rooms that do not describe a room. They carry the backend's store, the number of
+// its attempt to register, and its grace period (wire.Extras).
 const maxExtras = 3
 
 func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, error) {

@@ -11,8 +11,8 @@ const latestAlarm = 253402300799999
 // SupportsAlarms reports whether a tunnel has wire.FeatureAlarms, so that its backend understands the requests that wake a room.
 func SupportsAlarms(t Tunnel) bool { return t.Features()&wire.FeatureAlarms != 0 }
 
-// PinReminder asks the node for a reminder that is due at once. The reply is Handler.ReminderPinned or Handler.AlarmRefused. The frame
-// bypasses the room's queue, because a commit waits for it.
+// PinReminder asks the node to give the room a reminder that is due at once. The reply is Handler.ReminderPinned or Handler.AlarmRefused.
+// The frame bypasses the room's queue, because the room's commit to its store waits for the reply.
 func (u Uplink) PinReminder() {
 	u.room.m.sendControl(alarmFrame(u.room.id, u.room.epoch, wire.AlarmHold, 0))
 }

@@ -13,7 +13,8 @@ import (
 type Attachment struct {
 	*connMux
 
-	// The node's reply to the registration sets the backend's ID and generation, the features, the region and the app, for good.
+	// These fields come from the node's reply to the registration and never change: the backend's ID and generation, the features, the
+	// node's region and the app.
 	backend    wire.BackendID
 	gen        wire.Gen
 	features   wire.Features     // those that both ends have offered

@@ -89,8 +89,8 @@ func (c *carrierMux) decodeBatch(batch []byte, handle func(*wire.Frame) error) e
 	return err
 }
 
-// FlushUrgent writes the buffered frames and returns false. If they are all acknowledgements from AckSoon, it postpones the write and
-// returns true, and the caller must then call Flush soon. It returns false if nothing is buffered.
+// FlushUrgent writes the buffered frames, unless they are all acknowledgements from AckSoon. It returns true only if it has left such
+// acknowledgements in the buffer, and the caller must then call Flush soon.
 func (c *carrierMux) FlushUrgent() (later bool) {
 	if c.needsSchedule.Load() || c.urgent.Load() {
 		c.Flush()

@@ -17,7 +17,7 @@ type Config struct {
 	Log *slog.Logger
 	// Counters counts frames and errors. It may be nil.
 	Counters *Counters
-	// Now returns the current time, with a monotonic reading. A backend's lease uses it too.
+	// Now is the clock of the tunnel and of a backend's lease. It returns the current time, with a monotonic reading.
 	Now func() time.Time
 	// NodeLease is the accepting node's permit for the backend's app. While it has expired, the tunnel passes no frames from the
 	// backend. The tunnel first uses it in Run.
@@ -38,7 +38,7 @@ type Config struct {
 	// IsKnownApp, if set, reports whether the node serves the app of a native registration. Accept calls it only if the backend lists more
 	// than three rooms. If it returns false, Accept leaves that list unread, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
-	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
+	// AllowResume reports whether Accept may offer wire.FeatureResume. If it is nil, Accept may.
 	AllowResume func() bool
 	// Traces makes Accept offer wire.FeatureTrace and wire.FeatureActivity.
 	Traces bool
@@ -54,7 +54,7 @@ type Config struct {
 	RoomMark int
 	// TunnelMark is the high-water mark of all room queues combined, in bytes. Above it, CheckSpace makes senders wait.
 	TunnelMark int
-	// LegacyIdle is the read timeout of a legacy tunnel. It applies after the first PING.
+	// LegacyIdle is the read timeout of a legacy tunnel. It applies only once the backend has sent its first PING.
 	LegacyIdle time.Duration
 	// Heartbeat is the heartbeat interval of a native tunnel. At a backend, the interval in the node's reply replaces it.
 	Heartbeat time.Duration

@@ -79,7 +79,7 @@ type conn struct {
 	handling  atomic.Bool   // the reader is busy with its last input, so it cannot hear the peer
 	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
-	// stale decides, under its own lock, whether to drop an unreliable message because the connection would deliver it too late.
+	// stale is the filter, with its lock, that drops an unreliable message if the connection would deliver it too late.
 	stale struct {
 		sync.Mutex
 		pipe.StaleFilter

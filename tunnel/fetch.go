@@ -40,7 +40,7 @@ func handleFetch(f *wire.Frame, receive func(FetchPart)) error {
 type FetchMessage struct{ buffer []byte } // its capacity is the message's size
 
 // Add appends a copy of a part's data, and returns the message so far and whether it is complete. A first part starts a new message, and
-// announces its size. Add drops what exceeds that size.
+// announces its size. Add drops any bytes beyond that size.
 func (m *FetchMessage) Add(part FetchPart) (message []byte, complete bool) {
 	if part.Kind == wire.FetchBegin {
 		m.buffer = make([]byte, 0, part.Size)

@@ -54,8 +54,8 @@ type requestWait struct {
 	pauseAnswer atomic.Pointer[chan bool] // receives whether requests are paused; nil unless the node owes that answer
 }
 
-// beginPause returns the channel that receives whether the node has paused the backend's requests. It returns false while the node owes
-// an earlier answer, even to an abandoned call, because the earlier answer must not be taken for the new one.
+// beginPause returns true, and the channel that receives whether the node has paused the backend's requests. It returns false while the
+// node owes an earlier answer, even to an abandoned call, because the earlier answer must not be taken for the new one.
 func (w *requestWait) beginPause() (paused <-chan bool, began bool) {
 	answer := make(chan bool, 1)
 	began = w.pauseAnswer.CompareAndSwap(nil, &answer)

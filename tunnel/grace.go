@@ -49,8 +49,8 @@ func (g *leaseGranter) handleGrace(f *wire.Frame, sink Sink) {
 // GraceChange describes a backend's decision on its grace period, based on the round trip to its node.
 type GraceChange struct {
 	RoundTrip time.Duration
-	// From and To are the grace periods for which the backend asks. They are equal if asking for more would not help, because the
-	// node's own period is too short.
+	// From and To are the old and the new grace period for which the backend asks. They are equal if asking for more would not help,
+	// because the node's own period is too short.
 	From, To time.Duration
 	// NeedsRegistration is true if the node is too old to lengthen the period of an open tunnel.
 	NeedsRegistration bool

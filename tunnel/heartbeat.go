@@ -19,7 +19,7 @@ type connMux struct {
 	rtt            atomic.Int64 // the round trip of that heartbeat, or 0
 	granter        leaseGranter // inactive at the backend's end, and for a backend without wire.FeatureLease
 
-	// The load callback and the settings for detecting a silent peer are constant once Run has begun.
+	// These fields, the load callback and the settings for detecting a silent peer, are constant once Run has begun.
 	load         func() Load   // supplies the load report for heartbeats; nil at the node's end
 	tick         time.Duration // interval between the checks for silence, which also send the heartbeats
 	idleTimeout  time.Duration // the peer's silence after which the tunnel ends

@@ -5,7 +5,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // This file carries the frames that move a room on command. The meaning of RoomStore depends on its sender: SaveRoom from a node,
 // SaveFailed from a backend, DrainRoom from a Far and RoomDrained from a Near.
 
-// Handled states that a room has handled a client's messages up to Seq.
+// Handled is the record, passed on during a move, that a room has handled one client's messages up to Seq.
 type Handled struct {
 	User   string
 	Client wire.ClientID
@@ -42,7 +42,7 @@ func (u Uplink) Handled(h Handled) { u.room.Handled(h) }
 // SaveFailed replies to Handler.SaveRoom that the backend could not save the room, and keeps the room.
 func (u Uplink) SaveFailed() { u.room.sendRoomStore() }
 
-// DrainRoom asks the peer to stop forwarding the messages of a room's clients. The reply arrives as FarHandler.RoomDrained.
+// DrainRoom asks the clients' node to stop forwarding the messages of a room's clients. The reply arrives as FarHandler.RoomDrained.
 func (a *Far) DrainRoom(room wire.RoomID, epoch wire.Epoch) {
 	a.sendControl(&wire.Frame{Type: wire.RoomStore, Room: room, Epoch: epoch})
 }

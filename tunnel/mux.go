@@ -14,7 +14,7 @@ const maxFrameHeader = 128
 type mux struct {
 	*core
 
-	// These are constant once the first frame has been sent.
+	// These fields, the transport and what the peer supports, are constant once the first frame has been sent.
 	transport       transport // what core.w writes to
 	sendsRegion     bool      // the peer supports wire.FeatureRegion
 	sendsRules      bool      // the peer can decode wire.JoinBody.RoomRules

@@ -19,7 +19,7 @@ type Notice interface {
 // peer end the tunnel.
 func (m *connMux) SendNotice(n Notice) { m.SendTrace(n.asTrace()) }
 
-// AskActivity asks a backend with wire.FeatureActivity what it has measured in a room. The answer is Measured.
+// AskActivity is a notice that asks a backend with wire.FeatureActivity what it has measured in a room. The answer is Measured.
 type AskActivity struct {
 	Room  wire.RoomID
 	Epoch wire.Epoch
@@ -44,7 +44,7 @@ func (n Measured) asTrace() Trace {
 	return t
 }
 
-// AskCheck asks a backend to run one of the checks of a rollout, which hands rooms to new backends. The answer is Checked.
+// AskCheck is a notice that asks a backend to run one check of a rollout, which hands rooms to new backends. The answer is Checked.
 type AskCheck struct {
 	Room   wire.RoomID
 	Number uint64 // identifies the check on its tunnel
@@ -81,7 +81,7 @@ func (n ProcessReport) asTrace() Trace {
 	return Trace{Kind: wire.TraceProcess, Room: n.Room, Epoch: n.Epoch, Code: uint16(n.News), Index: n.Process, User: n.Body}
 }
 
-// StopProcess tells an agent to stop a room's process, because an operator has closed the room.
+// StopProcess is a node's notice to an agent that it must stop a room's process, because an operator has closed the room.
 type StopProcess struct {
 	Room  wire.RoomID
 	Epoch wire.Epoch
@@ -103,8 +103,8 @@ func (n NotePart) asTrace() Trace {
 	return Trace{Kind: wire.TraceNote, Room: n.Room, Epoch: n.Epoch, Index: n.Offset, User: string(n.Data)}
 }
 
-// Unstarted asks the node to move a room that has failed to start, and says which backends have tried and how long the room has waited. It
-// follows the room's note. The node either takes the room from the backend, or answers with Stays.
+// Unstarted is a backend's notice that asks the node to move a room that has failed to start. It says which backends have tried and how
+// long the room has waited, and follows the room's note. The node either takes the room from the backend, or answers with Stays.
 type Unstarted struct {
 	Room   wire.RoomID
 	Epoch  wire.Epoch
@@ -118,7 +118,7 @@ func (n Unstarted) asTrace() Trace {
 	}
 }
 
-// Stays tells a backend to keep a room that has failed to start, because no other backend takes it. It is the node's answer to Unstarted.
+// Stays is the node's answer to Unstarted if no other backend takes the room: the backend must keep the room that has failed to start.
 type Stays struct {
 	Room  wire.RoomID
 	Epoch wire.Epoch
@@ -128,7 +128,7 @@ func (n Stays) asTrace() Trace {
 	return Trace{Kind: wire.TraceStays, Room: n.Room, Epoch: n.Epoch}
 }
 
-// Started tells the node that a room's process has started, how long that took, and on which backends the room had failed to start.
+// Started is a notice to the node that a room's process has started, with how long that took and the backends on which it failed before.
 type Started struct {
 	Room   wire.RoomID
 	Epoch  wire.Epoch
@@ -142,7 +142,7 @@ func (n Started) asTrace() Trace {
 	}
 }
 
-// StartedElsewhere tells each backend on which a room has failed to start that another one could start it, and how long that took.
+// StartedElsewhere is a notice to each backend on which a room has failed to start: another backend has started it, in the time Took.
 type StartedElsewhere struct {
 	Room wire.RoomID
 	Took time.Duration

@@ -16,7 +16,7 @@ func offerFrame(features wire.MoreFeatures) *wire.Frame {
 	return &wire.Frame{Type: wire.Offer, Payload: features.Append(nil)}
 }
 
-// Supports reports whether both the backend and its node have listed one of the wire.MoreFeatures in their Offer frames.
+// Supports reports whether both the backend and its node have listed feature in their Offer frames.
 func (a *Attachment) Supports(feature wire.MoreFeatures) bool { return a.more&feature != 0 }
 
 func (t *native) Supports(feature wire.MoreFeatures) bool {

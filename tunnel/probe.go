@@ -16,7 +16,7 @@ import (
 // so a registration that hangs pauses its rooms. If the other nodes may have no leader, the backend therefore probes them first. A probe
 // is a hello and a Heartbeat before the usual handshake, and has no effect.
 
-// ReasonProbeOnly is the reason with which Accept fails if a backend has only measured the node. That is no refusal.
+// ReasonProbeOnly is the reason with which Accept fails if a backend has probed the node, and then not registered. That is no refusal.
 const ReasonProbeOnly = "probe_only"
 
 // ErrNoProbes means that a node is running, but is too old to answer a probe.

@@ -82,9 +82,9 @@ func (r *muxRoom) Data(s *Session, seq uint64, payload []byte, unreliable bool) 
 	r.sendMessage(&f)
 }
 
-// sendMessage adds the message in f.Payload to the batch or to the room's queue, in fragments if necessary, and numbers a reliable one that
-// is not Data. An unreliable message is never queued. It drops a message that is too large or whose room or channel has closed, and at a
-// node also one whose queue is far over its limit.
+// sendMessage adds the message in f.Payload to the batch or to the room's queue, in fragments if necessary. It gives a reliable Broadcast
+// or NewRoom the room's next sequence number. An unreliable message is never queued. It drops a message that is too large or whose room or
+// channel has closed, and at a node also one whose queue is far over its limit.
 func (r *muxRoom) sendMessage(f *wire.Frame) {
 	payload := f.Payload
 	b := r.m.w.Acquire()

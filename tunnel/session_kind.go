@@ -39,7 +39,7 @@ func KindOf(join *wire.JoinBody) SessionKind {
 // IsRequest reports whether the channel carries one HTTP request.
 func (k SessionKind) IsRequest() bool { return k >= Request }
 
-// IsFromNode reports whether a node has made the request, so that no client waits for it and no request handler sees it.
+// IsFromNode reports whether the request is a Wake or a Post. A node makes those, so no client waits and no request handler sees them.
 func (k SessionKind) IsFromNode() bool { return k == Wake || k == Post }
 
 // SendsEarly reports whether a request's body follows its Open over a link at once, as it does for a GET, a HEAD or a wake. Other bodies

@@ -16,7 +16,7 @@ type Sink interface {
 	AlarmSink
 	StopSink
 	traceReceiver
-	// RoomHandled is called with the number of a client's last message that the room has handled before its move.
+	// RoomHandled is called when a moving room's old backend reports the number of a client's last message that the room has handled.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 	// RoomReleased is called when the backend releases a room.
 	RoomReleased(room wire.RoomID, epoch wire.Epoch)
@@ -76,7 +76,7 @@ type SessionSink interface {
 	ToAll(room wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool)
 	// Acked is called when the backend has handled all of a session's messages up to seq.
 	Acked(channel uint32, seq uint64)
-	// Lost is called when the backend has given up message seq, and has handled all earlier ones. A call of Acked follows.
+	// Lost is called when the backend has given up on a client's message seq, and has handled all earlier ones. A call of Acked follows.
 	Lost(channel uint32, seq uint64)
 	// Repeat is called when the backend asks a session's client to resend its messages, starting at seq.
 	Repeat(channel uint32, seq uint64)

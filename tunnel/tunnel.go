@@ -64,7 +64,7 @@ type Registration struct {
 	// MaxMessage is the backend's message size limit in bytes, or 0 if unspecified. Attach ignores this field and sends
 	// Config.MaxMessage.
 	MaxMessage int
-	// SavesRooms makes Attach offer wire.FeatureSave. The node reads it with [SavesRooms].
+	// SavesRooms makes Attach offer wire.FeatureSave. The node learns of that offer from the function [SavesRooms], not from this field.
 	SavesRooms bool
 	// IsProxy makes Attach offer wire.FeatureProxy.
 	IsProxy bool
@@ -100,8 +100,7 @@ type Tunnel interface {
 	SendConnected(appID string)
 	// Features returns the features that both ends have offered. A legacy tunnel has none.
 	Features() wire.Features
-	// Supports reports whether both ends have offered one of the wire.MoreFeatures. It is false until the backend's first frame has
-	// arrived.
+	// Supports reports whether both ends have offered the given feature. It is false until the backend's first frame has arrived.
 	Supports(wire.MoreFeatures) bool
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
@@ -203,7 +202,7 @@ type Session struct {
 	Gen     wire.Gen
 	Conn    wire.ConnID
 	Client  wire.ClientID
-	// Next is the sequence number of the first message on this channel.
+	// Next is the sequence number of the client's first message on this channel.
 	Next uint64
 	User string
 	// Resumed reports whether the client had an earlier session, on any node.
