@@ -5,10 +5,10 @@ import (
 	"math"
 )
 
-// Activity is what a backend has measured in one of its rooms: the ticks of its game loop, and its handlers' errors. It is the User of a
-// TraceActivity frame: each field in order as a u64. Later versions may append fields.
+// Activity is what a backend has measured in one of its rooms: the ticks of its game loop, and its handlers' errors. It travels in the User
+// field of a TraceActivity frame, with each of its own fields in order as a u64. Later versions may append fields.
 type Activity struct {
-	// These describe the last few seconds of the room's game loop, or of its fastest one.
+	// These fields describe the last few seconds of the room's game loop, or of the fastest loop if the room has several.
 	IntervalMicros uint64 // the time between two ticks that the room has asked for; 0 without a game loop
 	Ticks          uint64 // how many ticks have run within SpanMicros
 	SpanMicros     uint64 // 0 until the first tick is due

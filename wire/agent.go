@@ -71,6 +71,6 @@ const (
 	CodeNoStatus Code = 1005
 	// CodeLost tells the agent that the connection ended without a close frame. Unlike CodeAbnormal, it ends the session at once.
 	CodeLost Code = 999
-	// CodeCloseReply is the agent's reply to AgentClose, once its server has closed too.
+	// CodeCloseReply is the close code with which the agent replies to AgentClose, once its server has closed too.
 	CodeCloseReply Code = 997
 )

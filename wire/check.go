@@ -16,7 +16,8 @@ type Check uint16
 const (
 	// CheckPing only tests whether the backend supports checks. The answer is CheckedNothing.
 	CheckPing Check = 1 + iota
-	// CheckSample asks for up to MaxSample stored rooms, some of each kind. The user of CheckedStored has each ID as a u64.
+	// CheckSample asks for the IDs of up to MaxSample stored rooms, some of each kind. The answer CheckedStored has them in the frame's
+	// user field, each as a u64.
 	CheckSample
 	// CheckRoom makes a backend that has the frame's room save and commit it, after the room's queued events. Any other backend does a dry
 	// run: it runs load, some ticks and save on a copy of the last commit, with the epoch 0, and the copy has no outside effect. The user

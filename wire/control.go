@@ -18,16 +18,16 @@ const (
 	AlarmRetry                        // with MoreRetries, before AlarmRest: the room's failed posts or alarm are due again at this time
 )
 
-// These indexes of a Finish frame let requests finish before a backend (B) stops: B states how long they may take and asks to stop, and
-// its owner node (O) answers when they are done.
+// These values of a Finish frame's index field let requests finish before a backend (B) stops: B states how long they may take and asks to
+// stop, and its owner node (O) answers when they are done.
 const (
 	FinishTime = iota // B to O: size is the time that requests get before a move or a stop, in milliseconds
 	FinishAsk         // B to O: B wants to stop
 	FinishDone        // O to B: the requests have finished or their time is over, and O opens no more
 )
 
-// With these indexes of a Finish frame, a backend asks its node to pause requests while it changes its tunnel, and the node agrees or
-// declines. They need FeaturePause.
+// With these values of a Finish frame's index field, a backend asks its node to pause requests while it changes its tunnel, and the node
+// agrees or declines. They need FeaturePause.
 const (
 	FinishPause  = FinishDone + 1 + iota // B to O: B wants to change its tunnel
 	FinishPaused                         // O to B: no request is open, and O opens none for a few seconds
@@ -37,11 +37,11 @@ const (
 // MaxFindRooms is the maximum number of rooms in a Hold frame that is sent under FeatureFindRooms.
 const MaxFindRooms = 16
 
-// RoundTripSilent is the size in a RoundTrip frame for a client that has stopped answering. Any later size means that it answers again.
+// RoundTripSilent is the value of a RoundTrip frame's size field once a client has stopped answering. Any later value ends that state.
 const RoundTripSilent = math.MaxUint32
 
-// Movable is a size in the heartbeats between a client and its node. In a client's Heartbeat, it asks whether the session could
-// continue at another node without loss. The HeartbeatAck has the same size if so, and 0 otherwise.
+// Movable is a value of the size field in the heartbeats between a client and its node. In a client's Heartbeat, it asks whether the
+// session could continue at another node without loss. The HeartbeatAck has the same value if so, and 0 otherwise.
 //
 // A node says yes once the backend has stated its message count on this connection's channel. Any Gap that results from that count
 // precedes the answer. On a second connection, a yes without a Gap therefore means that the client can close the first connection.
@@ -52,7 +52,7 @@ const Movable uint32 = 1
 const (
 	// LoadDegraded asks for no new rooms, unless the app has no other backend.
 	LoadDegraded = math.MaxUint32 - 1
-	// LoadFailed also asks the owner node to move the rooms to other backends, even if they lose their content.
+	// LoadFailed asks for no new rooms, and for the owner node to move the backend's rooms to others, even if they lose their content.
 	LoadFailed = math.MaxUint32
 )
 

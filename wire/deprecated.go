@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// This file holds the names of the releases before 0.2.0, and recognizes the handshakes of programs built with 06d001e9.
+// This file holds the deprecated names from before release 0.2.0, and recognizes the handshakes of programs built with commit 06d001e9.
 
 // StateID identifies a room.
 //

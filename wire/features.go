@@ -25,8 +25,8 @@ const (
 	FeatureExistingApp Features = 1 << 6
 	// FeatureNodes allows the frame Nodes, in which a node tells a backend or a client the addresses of the cluster's nodes.
 	FeatureNodes Features = 1 << 7
-	// FeatureWaiting makes each Heartbeat from a node to its client carry a WaitReason as its size. A client that offers it must
-	// keep its connection after GoAway, until another node has accepted it.
+	// FeatureWaiting makes each Heartbeat from a node to its client carry a WaitReason in its size field. A client that offers it must
+	// keep its connection after the node's GoAway, until another node has accepted it.
 	FeatureWaiting Features = 1 << 8
 	// FeatureRequests lets a tunnel carry HTTP requests and WebSocket upgrades, whose heads travel in the field JoinBody.Request.
 	FeatureRequests Features = 1 << 9
@@ -66,14 +66,14 @@ const (
 	// with 0 for a room that is not there. A deleted room is there only if the node has listed it with the epoch 0. The backend
 	// stays silent if the store fails. An empty list gets no answer, and makes the backend check its store.
 	FeatureFindRooms Features = 1 << 24
-	// FeaturePause allows the indexes FinishPause, FinishPaused and FinishBusy, with which a backend changes its tunnel between
-	// requests.
+	// FeaturePause allows Finish frames with FinishPause, FinishPaused and FinishBusy, with which a backend has its node pause HTTP requests
+	// while it changes its tunnel.
 	FeaturePause Features = 1 << 25
 	// FeaturePosts allows the frame Post, which carries a room's posts to another room, and the app's ID in RegisteredBody.App.
 	FeaturePosts Features = 1 << 26
 	// FeatureActivity lets a node ask what a backend has measured in a room, with the kinds TraceAskActivity and TraceActivity.
 	FeatureActivity Features = 1 << 27
-	// FeatureWindows lets the window of any response grow, and the later fragments of a message overdraw their room's credit.
+	// FeatureWindows lets the flow control window of any HTTP response grow, and a message's later fragments exceed their room's credit.
 	FeatureWindows Features = 1 << 28
 	// FeatureProcesses allows what an agent needs to run a process for each room: the flag WithCreator and, together with
 	// FeatureTrace, the kinds of Trace frames from TraceProcess to TraceStartedElsewhere.

@@ -91,8 +91,8 @@ func (h Hello) Check(answer Hello) error {
 
 // A backend can open its tunnel as a WebSocket on a node's client port. Its binary frames then carry the tunnel's byte stream.
 const (
-	// TunnelPath is the path of such a WebSocket. It has two segments, so it cannot be mistaken for the ID of an app or a room.
+	// TunnelPath is the URL path of a tunnel's WebSocket. It has two segments, so it cannot be mistaken for the ID of an app or a room.
 	TunnelPath = "/tunnel/v1"
-	// TunnelSubprotocol is the subprotocol that the backend offers and the node chooses.
+	// TunnelSubprotocol is the WebSocket subprotocol of a tunnel, which the backend offers and the node chooses.
 	TunnelSubprotocol = "trunkline.tunnel.v1"
 )

@@ -23,9 +23,9 @@ const ResponseWindow = 512 << 10
 
 // These codes end a session that has a RequestHead. No WebSocket close frame carries them.
 const (
-	// CodeUnhandled states that no handler has seen the request, so that the client's node can repeat it.
+	// CodeUnhandled is the close code for a request that no handler has seen, so that the client's node can repeat it.
 	CodeUnhandled Code = 998
-	// CodeNoRequests tells the client's node that the room's backend cannot take the request.
+	// CodeNoRequests is the close code that tells the client's node that the room's backend cannot take the request.
 	CodeNoRequests Code = 997
 )
 

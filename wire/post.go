@@ -200,7 +200,8 @@ func (b *PostBatch) Decode(p []byte) error {
 // PostOutcome is what happened to a post at its target.
 type PostOutcome uint8
 
-// A post's target has handled it, refused it, failed on it, or found it too old to tell. The target records all but the last outcome.
+// These outcomes say that a post's target has handled it, refused it or failed on it, or that the post is too old for the target to know
+// whether it has handled it before. The target records all but the last outcome.
 const (
 	PostHandled PostOutcome = iota
 	PostRefused             // the handler has refused it

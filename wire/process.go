@@ -59,7 +59,7 @@ func SignalNamed(name string) Signal {
 	return Signal(i + 1)
 }
 
-// String returns the signal's name, "unknown", or "" for 0.
+// String returns the signal's name, such as "SIGKILL". It returns "" for 0, and "unknown" for any other number without a name.
 func (s Signal) String() string {
 	switch {
 	case s == 0:
@@ -70,8 +70,8 @@ func (s Signal) String() string {
 	return signalNames[s-1]
 }
 
-// Process describes one process of a room: its PID, times, memory and restarts, whether it was ready, and how it has ended. It is the User
-// of a TraceProcess frame: each field in order as a u64. Later versions may append fields.
+// Process describes one process of a room: its PID, times, memory and restarts, whether it was ready, and how it has ended. It travels in
+// the User field of a TraceProcess frame, with each of its own fields in order as a u64. Later versions may append fields.
 type Process struct {
 	PID         uint64 // 0 if it is not known
 	AgeMicros   uint64 // since its start

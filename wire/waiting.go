@@ -41,7 +41,7 @@ type WaitingAlarm struct {
 }
 
 // WaitingHead returns the head of the wake request, a GET of /waiting, that asks a room which posts and alarm it has to retry. The answer
-// may take two seconds after the load.
+// may come up to two seconds after the room has been loaded.
 func WaitingHead() RequestHead {
 	return RequestHead{Flags: RequestWake | RequestServer, Method: []byte("GET"), Target: []byte(waitingPath)}
 }

@@ -1,6 +1,6 @@
 package hathora
 
-// This file holds the names of release 0.1.0.
+// This file keeps the names of release 0.1.0, as deprecated aliases and wrappers.
 
 // Deprecated: Use [FirstMessage].
 type First = FirstMessage

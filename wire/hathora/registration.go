@@ -50,7 +50,7 @@ type RegistrationScanner struct {
 // stringState tracks whether a JSON scanner is inside a string.
 type stringState struct{ inString, escaped bool }
 
-// outsideString advances the state by one byte, and reports whether that byte lies outside all JSON strings.
+// outsideString advances the state by one byte, and reports whether that byte lies outside all JSON strings and their quotes.
 func (q *stringState) outsideString(c byte) bool {
 	switch {
 	case q.escaped:
