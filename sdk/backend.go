@@ -253,8 +253,8 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule)
 	return next, err
 }
 
-// sampleLoad calls BackendConfig.Load at intervals until Run returns, and stores the result for the heartbeats to send. Heartbeats renew
-// the lease, so they must not wait for that function.
+// sampleLoad calls BackendConfig.Load once in each heartbeat interval until Run returns, and stores the result for the heartbeats to send.
+// Heartbeats renew the lease, so they must not wait for Load.
 func (b *Backend) sampleLoad() {
 	for tick := time.Tick(b.connector.tunnelConfig.Heartbeat); ; {
 		b.sampledLoad.Store(uint32(min(max(b.cfg.Load(), 0), 1000) * 1000))

@@ -65,9 +65,9 @@ type BackendConfig struct {
 	// RejoinWait is how long the backend keeps a session after an SDK client has lost its connection, and after the backend
 	// has reconnected. Leave is called for each session that has not resumed by then. The default is 10 seconds.
 	RejoinWait time.Duration
-	// Grace is how long the backend keeps its rooms after its tunnel breaks, if that is less than the node's --grace. A short one
-	// moves the rooms sooner after a crash. While the round trip to the node exceeds half that time, the backend asks for a longer
-	// period, and logs that. The minimum is 200 milliseconds, and the default is the node's.
+	// Grace is how long the cluster leaves the backend its rooms after its tunnel breaks, if that is less than the node's --grace. A
+	// short grace period moves the rooms sooner after a crash. While the round trip to the node exceeds half of Grace, the backend asks
+	// for a longer period, and logs that. The minimum is 200 milliseconds, and the default is the node's --grace.
 	Grace time.Duration
 	// FinishWithin is how long HTTP requests may take to finish when the backend stops, or when their room moves or is released.
 	// Event streams are not waited for. The default is 20 seconds, and the maximum is one hour.
@@ -77,12 +77,12 @@ type BackendConfig struct {
 	Keep int
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
-	// Proxy declares that Handlers.Request passes requests on to another server, as the agent does. It then also gets CORS
-	// preflights, and bodies up to the node's --max-body, which only a handler of [Detach] may read. It excludes a store.
+	// Proxy declares that Handlers.Request passes requests on to another server, as the agent does. That handler then also gets CORS
+	// preflights, and bodies up to the node's --max-body, which only a handler of [Detach] may read. Store must then be nil.
 	Proxy bool
 	// Store, if set, keeps the content of the app's rooms, and requires Handlers.Save. The backend then acknowledges a message
 	// only after it has committed the message's effect. All backends of the app must use the same store. Run checks
-	// the store before it attaches the backend, and then every second. While the store fails, the backend gives way to others.
+	// the store before it attaches the backend, and then every second. While the store fails, the backend reports [Degraded], then [Failed].
 	Store store.Bucket
 	// SaveEvery is the least time between two commits of a room. A crash loses the changes since the last one, and acknowledgements
 	// wait for the next. Requests, alarms, moves and stops commit at once, and so does a client that flushes, closes or has
@@ -94,10 +94,10 @@ type BackendConfig struct {
 	PauseAfter time.Duration
 	// ReleaseAfter releases a room that has had no session and no request for this long, unless its alarm is near. It requires
 	// Store. By default, only a room that no session has joined is released, after a minute without a request or a commit.
-	// The ticks of [Room.Every] keep no room.
+	// The ticks of [Room.Every] do not prevent a release.
 	ReleaseAfter time.Duration
-	// RetryPosts keeps trying a post whose target's handler fails, although the sender has Handlers.PostFailed. By default, that
-	// handler learns of the failure at once.
+	// RetryPosts makes the sending room keep trying a post whose target's Handlers.Post fails, even if the sender has
+	// Handlers.PostFailed. By default, such a sender gives the post up at once and calls PostFailed.
 	RetryPosts bool
 	// ManualUpgrade is for proxies such as the agent. The first message to each new session that has a [Session.Request] must then
 	// be a wire.ResponseHead. By default, the backend accepts the upgrade before Join, with the first offered subprotocol.

@@ -63,7 +63,7 @@ func (att *attachment) answerCheck(q tunnel.AskCheck) {
 	}
 }
 
-// newestRoom returns the room with the given ID in any epoch, or nil.
+// newestRoom returns this backend's current room with the given ID, whatever its epoch, or nil.
 func (t *roomTable) newestRoom(id wire.RoomID) *Room {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -155,8 +155,8 @@ func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult
 	return checkResult{outcome, wire.CheckedRoom{Failed: failed, Name: stored.Name}.Append(nil)}
 }
 
-// reserveRoom makes a room's next load wait until end is called, because an application may index its own state by room ID. If the room
-// is loaded or its handlers may still run, it reserves nothing and isFree is false.
+// reserveRoom makes a room's next load wait until the returned function end is called, because an application may index its own state by
+// room ID. If the room is loaded or its handlers may still run, it reserves nothing and isFree is false.
 func (t *roomTable) reserveRoom(id wire.RoomID) (end func(), isFree bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -99,8 +99,8 @@ type ClientConfig struct {
 	OnDisconnected func(err error)
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
-	// Keep is how many bytes may wait for their first transmission. The default is 1 MiB. The send buffer has another 32 MiB,
-	// because it keeps each message until the backend has acknowledged it.
+	// Keep is how many bytes may wait for their first transmission before Send returns [ErrFull]. The default is 1 MiB. The send buffer
+	// has another 32 MiB for messages that are sent, but that the backend has not acknowledged yet.
 	Keep int
 	// Log receives connection failures and disconnects. The default is slog.Default().
 	Log *slog.Logger
@@ -134,7 +134,7 @@ type Gap struct {
 	// Lost is the number of this client's messages that may not have arrived. A message is given up if its handler has
 	// failed, or if several backends have failed while handling it.
 	Lost int
-	// Certain reports whether messages from the backend are known to be missing. If so, From and To are set.
+	// Certain is true if messages from the backend are known to be missing. From and To are then set.
 	Certain bool
 }
 
@@ -154,7 +154,7 @@ type Client struct {
 	regions regionFinder // the measurements of ClientConfig.Auto
 
 	// These parts find the next connection. They belong to the goroutine of Run, which lends them to at most one other goroutine:
-	// the goroutine of nearer while a connection is served, or the goroutine of search after a GoAway.
+	// the goroutine of nearer while a connection is served, or the goroutine of search after the node has sent a GoAway frame.
 	join   joiner       // one dial and handshake
 	search nodeSearch   // the tries after a connection has ended
 	nearer nearerFinder // the return to a nearer node

@@ -43,8 +43,8 @@ func (o *outbox) sendControl(f *wire.Frame) {
 	o.wake()
 }
 
-// sendHeartbeat queues a heartbeat, and asks again for an acknowledgement that Flush waits for. It returns the time in which a slow
-// network carries the largest unacknowledged message, because the node may have nothing to say until then.
+// sendHeartbeat queues a heartbeat, and asks again for an acknowledgement that Flush waits for. It returns how long a slow network
+// needs to upload the largest sent but unacknowledged message, because the node may stay silent for that long.
 func (o *outbox) sendHeartbeat() time.Duration {
 	o.sendControl(&wire.Frame{Type: wire.Heartbeat})
 	o.queue.askForAck()
@@ -150,7 +150,7 @@ func (in *frameReader) fill() error {
 	return nil
 }
 
-// unread puts whole frames back in front of the input.
+// unread puts encoded frames back in front of the buffered input, so that readFrame returns them next.
 func (in *frameReader) unread(frames []byte) {
 	in.buf = slices.Concat(frames, in.buf[in.used:])
 	in.used = 0

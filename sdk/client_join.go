@@ -35,7 +35,7 @@ type connection struct {
 	features wire.Features // of the node
 
 	// renumbered is set if the previous connection switched to another backend's sequence numbers after this one sent Connect.
-	// The first Gap frame clears it. The reader owns it.
+	// The first Gap frame clears it. The goroutine that reads the connection owns it.
 	renumbered bool
 	renewing   atomic.Bool                      // a token renewal runs, so that no second one starts
 	learned    atomic.Pointer[[]netip.AddrPort] // the node's latest list of nodes; nil before the first

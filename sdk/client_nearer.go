@@ -26,7 +26,7 @@ const (
 	// if the client was connected to a nearer node before.
 	nearerSearch     = 10 * time.Minute
 	longNearerSearch = 24 * time.Hour
-	// ownSamples is how often each round measures the round trip to the current node, so that jitter does not make other nodes look nearer.
+	// ownSamples is how many times each round of probes measures the current node's round trip, so that jitter makes no node look nearer.
 	ownSamples = 3
 )
 
@@ -62,7 +62,7 @@ func (n formerNode) isAt(t nodeTarget) bool {
 
 // start looks for a nearer node in the background, unless StayAtNode is set, and closes conn once such a node has the session. The returned
 // function ends the search, remembers conn's node if it is the nearest so far, and returns the new connection. Without one, it reports the
-// loss of conn to h.returnWait and returns nil. That function may be called more than once.
+// loss of conn to h.returnWait, the backoff between moves, and returns nil. That function may be called more than once.
 func (h *nearerFinder) start(ctx context.Context, conn *connection) (stop func() *connection) {
 	if h.cfg.StayAtNode {
 		return func() *connection { return nil }
@@ -141,8 +141,8 @@ func (h *nearerFinder) drawWait() time.Duration {
 	return nearer.DrawWait(&h.returnWait) + clientExtraWait + rand.N(clientSpread)
 }
 
-// candidates returns the configured addresses, those of the regions and the learned nodes, without duplicates. It leaves out the target of
-// conn, unless that once led to a nearer node.
+// candidates returns the targets to probe: the configured addresses, those of the regions and the learned nodes, without duplicates. It
+// leaves out conn's own target, unless that target once led to a nearer node.
 func (h *nearerFinder) candidates(conn *connection) (targets []nodeTarget) {
 	add := func(t nodeTarget) {
 		if !slices.Contains(targets, t) && (t != conn.target || h.isMissed(conn, t)) {

@@ -9,7 +9,7 @@ import (
 
 const (
 	defaultKeep = 1 << 20
-	// sentSpace is the size of a client's send buffer beyond ClientConfig.Keep.
+	// sentSpace is how many bytes a client's send buffer has beyond ClientConfig.Keep, for messages that are sent but not acknowledged.
 	sentSpace = 32 << 20
 	// messageOverhead is the number of bytes that each message uses in the send buffer in addition to its payload.
 	messageOverhead = 64
@@ -234,7 +234,7 @@ func (q *sendQueue) dropCompleted() {
 	q.dropOldest(q.countUpTo(q.completed, q.nextUnsent))
 }
 
-// attach makes out the outbox of the current connection.
+// attach records the outbox of a new connection, which the queue then wakes for new messages and uses for unreliable ones.
 func (q *sendQueue) attach(out *outbox) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -248,7 +248,7 @@ func (q *sendQueue) attached() *outbox {
 	return q.out
 }
 
-// startAt makes a new connection begin at message seq. It ends the announcement, drops the earlier messages and marks them as completed,
+// startAt makes a new connection begin at message seq. It undoes announce, drops the messages before seq and marks them as completed,
 // and queues the rest for sending.
 func (q *sendQueue) startAt(seq uint64) {
 	q.mu.Lock()

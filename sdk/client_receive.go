@@ -24,10 +24,12 @@ type receiver struct {
 	lastUnreliable uint64     // the highest number of an unreliable message on this connection; guarded by callbackMu while it has readers
 }
 
-// begin makes the receiver expect message down, the first that a new connection's node will send, and resets the numbering of unreliable
-// messages. seen is the last received message that the connection's Connect frame reported. The result skipped covers the messages between
-// the two. If the previous connection has delivered more since Connect, the receiver keeps its position, and skipped is zero. renumbered is
-// true if the previous connection has switched to another backend's sequence numbers since Connect.
+// begin prepares the receiver for a new connection. down is the number of the first message that the new node will send, and seen is the
+// last received message that the connection's Connect frame reported. The receiver continues at down, returns the messages between the two
+// as skipped, and resets the numbering of unreliable messages.
+//
+// If the previous connection has delivered more since Connect, the receiver keeps its position instead, and skipped is zero. renumbered is
+// true if that connection has switched to another backend's sequence numbers since Connect.
 func (r *receiver) begin(seen, down uint64) (skipped Gap, renumbered bool) {
 	renumbered = !sameNumbering(seen, r.last.Load())
 	// Continue at message down, unless the previous connection has delivered more messages since Connect. The node's reply is then
@@ -147,7 +149,7 @@ func (r *receiver) setWaiting(reason wire.WaitReason) {
 	r.cfg.OnWaiting(reason)
 }
 
-// reassembler joins the fragments of one connection's messages. It is zero between messages.
+// reassembler joins the fragments of one connection's incoming messages, one message at a time. Between messages, it is the zero value.
 type reassembler struct {
 	seq  uint64 // number of the unfinished message
 	size int    // its announced size

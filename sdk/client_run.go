@@ -54,9 +54,9 @@ func (c *Client) stop() {
 	}
 }
 
-// serveUntilReplaced serves conn until it ends. After a GoAway frame, it searches for another node in the background, and closes conn only
-// once that node has accepted the client. The nearerFinder may replace conn too. Except after a move to a nearer node or the end of ctx,
-// serveUntilReplaced calls OnDisconnected. It returns the new connection, if any. An error means that the client must stop.
+// serveUntilReplaced serves conn until it ends. When the node sends a GoAway frame, it searches for another node in the background, and
+// closes conn only once that node has accepted the client. The nearerFinder may replace conn too. Except after a move to a nearer node or
+// the end of ctx, serveUntilReplaced calls OnDisconnected. It returns the new connection, if any. An error means that the client must stop.
 func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection) (*connection, error) {
 	start := time.Now()
 	stopMeasuring := c.measureRegions(ctx, conn)
@@ -303,8 +303,8 @@ func (c *Client) startRenewal(ctx context.Context, conn *connection, out *outbox
 	})
 }
 
-// watchNodes tells the client's list of nodes that a node has accepted the client, which ends its search and its avoidance of nodes. It
-// then asks that node for the addresses of the cluster. If the node lacks that feature, it clears the learned addresses instead.
+// watchNodes tells c.join.nodes that a node has accepted the client, so that it stops searching the learned nodes and avoids none any more.
+// It then asks the node for the addresses of the cluster. If the node lacks wire.FeatureNodes, it clears the learned addresses instead.
 func (c *Client) watchNodes(conn *connection, out *outbox) {
 	c.join.nodes.Accepted()
 	if conn.features&wire.FeatureNodes == 0 {

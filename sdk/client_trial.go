@@ -17,7 +17,7 @@ const (
 	trialPoll    = 25 * time.Millisecond
 	// trialSamples is how many round trips a trial measures. At least one must be clearly shorter than the first connection's round trip.
 	trialSamples = 3
-	// maxDeferred limits the bytes of the frames that a trial buffers in trial.deferred while it tests a connection to a nearer node.
+	// maxDeferred is how many bytes of frames a trial may buffer while it tests a connection to a nearer node. Beyond that, the trial fails.
 	maxDeferred = 2 * maxMessage
 )
 

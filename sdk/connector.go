@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// registrant tells the connector which rooms the backend has kept and what its load is, for the registration at a node.
+// registrant is the interface through which the connector asks the backend for its kept rooms and its load, to register at a node.
 type registrant interface {
 	keptRooms() []tunnel.KeptRoom
 	loadReport() tunnel.Load
@@ -110,8 +110,8 @@ func (c *connector) register(ctx context.Context, addr string, retry *dialSchedu
 }
 
 // registerAt registers the backend with its kept rooms over a dialed connection, and returns the accepted tunnel. After a success, it
-// adapts the dial timeout, settles on the reading of the secret, and may take the node's region. roundTrip is the distance to the node,
-// or 0 if that is unknown.
+// adapts the dial timeout, keeps the form of the secret that the node has accepted, and may adopt the node's region as the backend's.
+// roundTrip is the round trip to the node, or 0 if that is unknown.
 func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], roundTrip time.Duration, retry *dialSchedule) (*registered, error) {
 	c.reg.Serial++
 	reg := c.reg

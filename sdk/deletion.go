@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// deletedReason accompanies wire.CodeRoomNotFound for the clients of a deleted room.
+// deletedReason is the close reason that the clients of a deleted room get with wire.CodeRoomNotFound.
 const deletedReason = "Room deleted"
 
 var errDeleted = &CloseError{Code: wire.CodeRoomNotFound, Reason: deletedReason}
@@ -60,7 +60,7 @@ func (d *deletion) ask() { d.asked.Store(true) }
 // isAsked reports whether Delete was called. Any goroutine may call it.
 func (d *deletion) isAsked() bool { return d.asked.Load() }
 
-// isDone reports whether Delete was called, and no store has the room any more.
+// isDone reports whether Delete was called and, if the backend has a store, the room has been deleted from it.
 func (d *deletion) isDone() bool { return d.isAsked() && (d.stored == nil || d.stored.IsDeleted()) }
 
 // closeSessions closes a deleted room's open sessions with CodeRoomNotFound and the reason "Room deleted". It does nothing without a

@@ -32,8 +32,8 @@ func (s *Session) State() *Room { return s.Room() }
 // Deprecated: Use [Session.ClientID].
 func (s *Session) Stream() wire.ClientID { return s.ClientID() }
 
-// showsJoining reports whether s is in its Join handler, and already counts as one of the room's sessions. A program with
-// NewState expects that it does not, for example when it compares len(Sessions()) with a limit. The caller holds s.room.mu.
+// showsJoining reports whether s is in its Join handler and must already count as one of the room's sessions. It is always false with
+// NewState, because such a program may compare len(Sessions()) with a limit in Join. The caller holds s.room.mu.
 func (s *Session) showsJoining() bool {
 	return s == s.room.sessions.joining && s.room.handlers().NewState == nil
 }

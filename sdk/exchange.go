@@ -135,8 +135,8 @@ func (x *exchange) setDeadline(deadline time.Time) {
 	chans.Wake(x.changed)
 }
 
-// describe applies the head of a detached response. If the status is below 400 and mayAccept is set, it marks the room as wanted, which
-// means that it has accepted a caller. It marks an endless response to a GET or HEAD as such, so that no planned stop waits for it.
+// describe takes note of a detached response's status, and of whether it is endless. If the status is below 400 and mayAccept is set, it
+// records that the room has accepted a caller. It marks an endless response to a GET or HEAD as such, so that no planned stop waits for it.
 func (x *exchange) describe(status int, endless bool) {
 	if x.mayAccept && status < 400 {
 		x.requests.expiry.markWanted()
@@ -161,8 +161,8 @@ func (x *exchange) endLocked(code wire.Code) {
 	}
 }
 
-// drop ends the exchange without a frame: it removes it from the room's requests, cancels its context, closes its window and fails its
-// upload. Nothing is sent afterwards, so the node can reuse the channel's number. The caller holds x.mu.
+// drop ends the exchange without telling the node. It removes the exchange from the room's requests, cancels its context, closes its window
+// and fails its upload. Nothing is sent afterwards, so the node can reuse the channel's number. The caller holds x.mu.
 func (x *exchange) drop() {
 	if x.state != exchangeEnded {
 		x.requests.remove(x)

@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// minRoomAge is the age until which a room whose ticks fail delays its release. That limits how often the room is reloaded.
+// minRoomAge is how old a room must be before it is released for a panic in a tick or in Rejoined. That limits how often it is reloaded.
 const minRoomAge = time.Second
 
 // Failure tells Handlers.Error which handler has failed, for which session, with what error and, after a panic, with what stack trace.
@@ -58,7 +58,7 @@ type caughtPanic struct {
 	stack []byte
 }
 
-// failingRoom lets failures call the room's Handlers.Error.
+// failingRoom is the interface through which the type failures calls its room's Handlers.Error.
 type failingRoom interface {
 	callError(Failure) Recovery
 }
@@ -164,8 +164,8 @@ func (fl *failures) ask(f Failure) Recovery {
 	return recovery
 }
 
-// report asks Handlers.Error about a failure, and returns whether the room goes on. If it does, report counts the error for the room's
-// activity, and logs the failure at a limited rate.
+// report asks Handlers.Error about a failure, and returns whether the room goes on. If it does, report counts the error in fl.activity,
+// and logs the failure at a limited rate.
 func (fl *failures) report(f Failure) (goesOn bool) {
 	recovery := fl.ask(f)
 	if recovery != Continue {

@@ -21,12 +21,12 @@ const serverTokenLifetime = 5 * time.Minute
 type FetchConfig struct {
 	// URL is the base URL of any node's client port, such as "https://edge.example.com".
 	URL string
-	// Secret is the app's secret. It is not sent.
+	// Secret is the app's secret. FetchRoom only signs a token with it, and never sends the secret itself.
 	Secret Secret
 	// App is the app's ID, and ExactSecret makes white space and a byte order mark part of Secret. Both are optional, as in UserToken.
 	App         string
 	ExactSecret bool
-	// BackendVersion, if set, must equal the BackendConfig.Version of the room's backend. Otherwise the status is 409.
+	// BackendVersion, if set, must equal the BackendConfig.Version of the room's backend. If they differ, the status is 409.
 	BackendVersion string
 	// Region, if set, becomes the home of a room that the request opens, unless the room has a named home already.
 	Region string

@@ -47,17 +47,17 @@ type Handlers struct {
 	// Alarm is called at the time of [Room.SetAlarm], and never earlier. An alarm that is overdue runs directly after Load. The
 	// handler's changes are committed at once, together with the end of the alarm, so they are stored exactly once.
 	//
-	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm runs again for a day, after
-	// pauses that grow from 2 seconds to 5 minutes, and at once in another process.
+	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm is then retried for up to a
+	// day, after pauses that grow from 2 seconds to 5 minutes. If another process loads the room, it retries the alarm at once.
 	Alarm func(r *Room, info AlarmInfo) error
 	// Post handles what another room has passed to [Room.Post]. Its changes are committed together with the post's number, so they are
 	// stored exactly once. A *CloseError with a code from 4100 to 4399 makes the sender try again later, and any other refuses the post.
 	// The handler's changes stay in both cases. Any other error counts like a panic: the backend drops the uncommitted changes, and
 	// the post runs again as a failed alarm does, unless its sender has PostFailed. If Post is nil, the sender keeps trying.
 	Post func(r *Room, post Post) error
-	// PostFailed is called once for each of the room's own posts that is given up. Later posts to the same target wait until its changes
-	// are committed. If PostFailed is nil or the room is deleted, the backend logs an error. It learns at once that a target's Post has
-	// failed, unless BackendConfig.RetryPosts is set. After a panic, it runs again as a failed alarm does.
+	// PostFailed is called once for each of the room's own posts that is given up. Later posts to the same target wait until the changes
+	// of PostFailed are committed. If PostFailed is nil or the room is deleted, the backend logs an error. With PostFailed, a post is
+	// given up as soon as the target's Post fails, unless BackendConfig.RetryPosts is set. If PostFailed panics, it is retried like Alarm.
 	PostFailed func(r *Room, failure PostFailure)
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
 	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.
@@ -84,8 +84,8 @@ type Handlers struct {
 	// applies to a room's name, such as "lobby" or "match:42", and to the data of a create request, of which NewRoom gets the rest.
 	// The kind is stored with the room, so a create can select one only with BackendConfig.Store.
 	//
-	// A kind's name has 1 to 32 letters, digits, "_" and "-". Kinds inherit no handler. Those beside Kinds serve all other rooms, and
-	// if there are none, such a room is refused with code 4000.
+	// A kind's name has 1 to 32 letters, digits, "_" and "-". Kinds inherit no handler. The handlers of the outer Handlers serve the rooms
+	// that match no kind. If it has none, such a room is refused with code 4000.
 	Kinds map[string]Handlers
 
 	// NewState is like NewRoom, but never replaces a nil Load. If it is set, a session enters Room.Sessions and receives

@@ -43,8 +43,8 @@ type UserToken struct {
 // IssueToken returns a client token with the claims of t, signed with a key derived from the app's secret. It fails if a claim is invalid
 // or too long, and does not contact a node. Call it only on a server, because the secret must stay hidden from users.
 //
-// Like the command line, IssueToken ignores a byte order mark and white space around the secret, unless t.App is derived from
-// them, or a backend of this process has attached with them.
+// Like the command line, IssueToken strips a byte order mark and surrounding white space from the secret. It keeps them if t.ExactSecret
+// is set, if t.App is derived from the unstripped secret, or if a backend of this process has attached with the unstripped secret.
 func IssueToken(secret Secret, t UserToken) (string, error) { return issueToken(secret, t, false) }
 
 // issueToken validates t, and returns it as a JWT that is signed with an Ed25519 key derived from the secret. If server is set, it adds the

@@ -59,7 +59,7 @@ func (c *cleaner) await(n int) error {
 	return nil
 }
 
-// start runs the method run, which deletes the queued files, on a goroutine, unless it is running or has no files. The caller holds c.mu.
+// start starts a goroutine that deletes the queued files, unless one is running or no file is queued. The caller holds c.mu.
 func (c *cleaner) start() {
 	if !c.running && len(c.files) > 0 {
 		c.running = true

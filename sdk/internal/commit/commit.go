@@ -23,9 +23,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Commits is what a room calls whether or not it has a store. Its own four methods are enough to delay every acknowledgement and
-// response until its commit, and each embedded interface says what it adds. Features that exist only with a store, such as opening,
-// alarms and keyed requests, use the further methods of [Committer].
+// Commits is the interface through which a room commits, whether or not it has a store. Its own four methods are enough to delay every
+// acknowledgement and response until its commit, and each embedded interface says what it adds. Features that exist only with a store, such
+// as opening, alarms and keyed requests, use the further methods of [Committer].
 type Commits interface {
 	// Changed counts a change of the given kind, which says that the room may differ from its last checkpoint and needs a commit.
 	Changed(kind Change)
@@ -56,8 +56,8 @@ const (
 	EvenIfUnwanted               // the next commit writes even a room that has accepted no one
 )
 
-// Duplicates keeps a message from running twice, because its client resends it to the room's next backend. seq is 0 for an
-// unreliable message.
+// Duplicates is the part of Commits that keeps a message from running twice when its client resends it to the room's next backend. In its
+// methods, seq is the message's number, or 0 for an unreliable message.
 type Duplicates interface {
 	// RecordMessage stores seq as the client's last handled message for the next commit, and reports whether its handler should run. It
 	// should not for a duplicate, nor for a message that has failed before. An unreliable message always runs, and is not stored.
@@ -69,8 +69,8 @@ type Duplicates interface {
 	HasFailed(client ClientKey, seq uint64) bool
 }
 
-// Pacing keeps the room and its commits in step. Without it, a commit would always start a second after a change, even if a client
-// waits for it, and the room could run ahead of its store without a limit.
+// Pacing is the part of Commits that hurries commits and pauses the room. Without it, a commit would always start a second after a change,
+// even if a client waits for it, and the room could run ahead of its store without a limit.
 type Pacing interface {
 	// Hurry lets the next commit start as soon as none is in flight.
 	Hurry()
@@ -94,8 +94,8 @@ type Pacing interface {
 	AdvanceWithoutLease() <-chan struct{}
 }
 
-// Leaving decides which state the room's next backend finds in the store. A room calls these methods before Close, because the node
-// may place the room again before Close is called.
+// Leaving is the part of Commits that decides which state the room's next backend finds in the store. A room calls its methods before
+// Close, because the node may place the room again before Close is called.
 type Leaving interface {
 	// Abandon makes the room's changes since the last checkpoint, and all later ones, never reach the store.
 	Abandon()
@@ -106,7 +106,7 @@ type Leaving interface {
 	DelayRelease()
 }
 
-// Progress reports the state of the room's commits. Its methods change nothing.
+// Progress is the part of Commits that reports what is committed, and whether the room is abandoned. Its methods change nothing.
 type Progress interface {
 	// Uncommitted reports whether the store may lack a change.
 	Uncommitted() bool
@@ -131,7 +131,7 @@ type Message struct {
 	Sender interface{ UsesUDP() bool } // asked only if the client is far ahead
 }
 
-// Ending says what the store keeps of a room that is gone: its last commit, also its last changes, or nothing.
+// Ending tells Close what to do with a room that is gone: keep its last commit, try to commit its last changes, or delete it.
 type Ending uint8
 
 const (
@@ -151,7 +151,7 @@ const (
 	WaitLead                // a client has sent too much that is not committed
 )
 
-// Status tells a Committer whether its room is active, gone, being deleted or still without an accepted caller.
+// Status is a set of flags that tell a Committer whether its room is active, gone, being deleted or still without an accepted caller.
 type Status struct {
 	Active   bool // the room is loaded, and has not begun to leave
 	Gone     bool // the room was evicted
@@ -189,7 +189,7 @@ type Content interface {
 	// DeferAcks makes the acknowledgements of the handled messages wait for this checkpoint's commit, by passing them to After. It passes
 	// the open calls of sdk.Room.Committed to Confirm in the same way.
 	DeferAcks()
-	// Save returns the application's bytes. The room may go on changing them.
+	// Save returns the application's bytes. The room may go on changing them, so the caller copies what it keeps.
 	Save() ([]byte, error)
 	Name() string
 	Kind() string
@@ -198,7 +198,7 @@ type Content interface {
 	// A deleted room keeps only its recent senders.
 	Outbox() store.Outbox
 	Senders(deleted bool) store.Senders
-	// Players returns the connected players, given those of the last checkpoint.
+	// Players returns the connected players, for a new checkpoint. last is the list of the previous checkpoint.
 	Players(last []store.Player) []store.Player
 	// Clients returns the clients that have a session, or nil if the room is gone.
 	Clients() map[ClientKey]bool

@@ -118,7 +118,7 @@ type commit struct {
 	err     error         // set before done is closed
 }
 
-// waiter is an acknowledgement or a response that must not leave before a change is committed.
+// waiter is a callback that holds back an acknowledgement or a response until the change with a given number is committed.
 type waiter struct {
 	change    uint64
 	finish    func(saved bool) // may run on the commit's goroutine
@@ -376,7 +376,7 @@ func (c *Committer) succeed(last *commit) {
 	}
 }
 
-// countWaiters returns how many of the oldest waiters a commit of the given change confirms.
+// countWaiters returns how many waiters, from the oldest on, wait for the given change or an earlier one, so that its commit confirms them.
 func (c *Committer) countWaiters(change uint64) (n int) {
 	for n < len(c.waiters) && c.waiters[n].change <= change {
 		n++

@@ -16,8 +16,8 @@ const (
 	failAfter = 3 * time.Second
 	// failAfterHang is how long the backend keeps its rooms after the end of a check that has hung, or has taken long to fail.
 	failAfterHang = 2 * time.Second
-	// recoverAfter is how long a store must work again before its backend takes rooms. If it has returned for all backends,
-	// none of them is still Failed by then.
+	// recoverAfter is how long a store must work again before its backend is Healthy and takes new rooms. If the store has recovered for
+	// all backends, none of them is still Failed by then.
 	recoverAfter = 2 * time.Second
 	// doubtAfter is how long a backend without rooms stays healthy while it waits for the first check that its node has requested.
 	// If the store hangs for all backends, the rooms of the others must not move here before that check has failed.

@@ -143,7 +143,7 @@ func (s *storeIdentity) known() (opened []wire.Held, laterID wire.StoreID) {
 	return slices.Clone(s.opened), s.laterID
 }
 
-// requireAnyRoom returns errStoreChanged unless one of the rooms is intact, in its epoch or a later one.
+// requireAnyRoom returns errStoreChanged unless the bucket has at least one of the rooms intact, in the given epoch or a later one.
 func requireAnyRoom(ctx context.Context, bucket store.Bucket, rooms []wire.Held) error {
 	for _, room := range rooms {
 		epoch, err := ignoreDamage(store.IntactEpoch(ctx, bucket, room.Room))

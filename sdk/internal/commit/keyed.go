@@ -23,8 +23,8 @@ func (k *keyedRequests) find(key [16]byte) *store.Request {
 	return nil
 }
 
-// list moves the n oldest requests of k.added to k.listed, which commits store. If that exceeds the budgets, addKeys drops keys and
-// responses, first those of a caller with too large a share, and otherwise the oldest.
+// list moves the n oldest requests of k.added to k.listed, the list that commits write to the store. If that exceeds the budgets, addKeys
+// drops keys and responses, first those of a caller with too large a share, and otherwise the oldest.
 func (k *keyedRequests) list(n int) {
 	if n > 0 {
 		k.listed = addKeys(k.listed, k.added[:n])

@@ -11,8 +11,8 @@ type openingBucket struct {
 	*cleaner
 	// confirm, unless it is nil, checks the store's ID concurrently with each listing.
 	confirm func() error
-	// repeatsListing makes the next List return the last listing, or at first an empty one. The first listing of store.Open may be
-	// of any age, because an opener can pause after it.
+	// repeatsListing makes the next List return the previous listing, or an empty one if there was none, without asking the store. That is
+	// safe for the first listing of store.Open, which may be of any age anyway, because a backend can pause after it.
 	repeatsListing bool
 	listing        []string
 }

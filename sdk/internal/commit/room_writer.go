@@ -13,8 +13,8 @@ import (
 
 const (
 	storeTimeout = 10 * time.Second
-	// A load tries to open the room at least minOpenAttempts times, by when the store's checks have shown whether the fault affects only
-	// this room. The load keeps trying while the checks fail, up to maxOpenAttempts.
+	// After a failure of the bucket, a load makes at least minOpenAttempts tries to open the room. By then, the store's checks have shown
+	// whether the fault affects only this room. While those checks fail too, the load keeps trying, up to maxOpenAttempts.
 	minOpenAttempts, maxOpenAttempts = 3, 30
 )
 

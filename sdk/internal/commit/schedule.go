@@ -12,8 +12,8 @@ const (
 	// counts as its size plus messageCost. The smallest send buffers of the clients have space for four times as much.
 	maxUnsaved  = 16 << 10
 	messageCost = 64
-	// maxLead limits the size of a client's messages that the room has handled but not committed. It is half of the smallest default
-	// send buffer, which must also have space for the client's next message. The clients that use UDP have much smaller buffers.
+	// maxLead is how many bytes of one client's messages a room may handle ahead of its commits before it pauses. It is half of the smallest
+	// default send buffer, which must also hold the client's next message. maxLeadOverUDP is for the much smaller buffers of UDP clients.
 	maxLead, maxLeadOverUDP = 512 << 10, 32 << 10
 	// A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two
 	// commits is latenessFactor times the amount by which the ticks' average lateness exceeds normalLateness, up to MaxSpacing.
@@ -40,9 +40,12 @@ type commitSchedule struct {
 	behindSince time.Time     // the start of the first commit since the last success, or zero
 }
 
-// due returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides: the retry time
-// after a failure, now if it is urgent, saveEvery after the last start unless a client waits, at once for reliable messages or somewhat
-// later if ticks are late, and otherwise SaveInterval after the first call for these changes.
+// due returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides:
+//   - After a failure, it is the time of the retry.
+//   - An urgent commit is due now.
+//   - If saveEvery is set and no client waits, it is saveEvery after the last commit's start.
+//   - With unsaved reliable messages, the commit is due at once, or up to MaxSpacing after the last start if ticks are late.
+//   - Otherwise, it is SaveInterval after the first call of due for these changes.
 func (s *commitSchedule) due(now time.Time) time.Time {
 	if s.changedAt.IsZero() {
 		s.changedAt = now

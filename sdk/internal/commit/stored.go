@@ -93,7 +93,7 @@ func (st *storedRoom) IsCommitted(change uint64) bool { return change <= st.save
 // HasUnsavedDo reports whether a change of kind Do has followed the last write. Any goroutine may call it.
 func (st *storedRoom) HasUnsavedDo() bool { return st.unsavedDo.Load() }
 
-// CheckpointDue reports whether the next handler must follow a checkpoint, because its failure must not undo the changes so far.
+// CheckpointDue reports whether a checkpoint must be taken before the next handler, whose failure must not undo the changes so far.
 func (st *storedRoom) CheckpointDue() bool { return st.checkpointDue }
 
 // CheckpointAlarm returns the alarm of the newest checkpoint.
@@ -134,9 +134,9 @@ func (st *storedRoom) TakeCheckpoint() error {
 	return nil
 }
 
-// nextCommit returns the commit of the newest checkpoint, with its new keys listed, and decides whether it needs a write and a reminder. A
-// room that has a state is written if it differs, if a change requires it, or after a failed commit, which may have left any earlier
-// checkpoint in the store. A new room is written unless it is unwanted and has had no change of kind EvenIfUnwanted.
+// nextCommit prepares the commit of the newest checkpoint, with its new idempotency keys, and decides whether it needs a write and a
+// reminder. A room that is in the store is written if it differs, if a change requires it, or after a failed commit, which may have left
+// any earlier checkpoint there. A new room is written unless it has accepted no caller and has had no change of kind EvenIfUnwanted.
 func (st *storedRoom) nextCommit(afterFailure, unwanted bool) *commit {
 	st.keyed.list(st.latest.newKeys)
 	st.latest.newKeys = 0
@@ -224,7 +224,8 @@ func (st *storedRoom) RecordDroppedPost(number wire.PostNumber) {
 	}
 }
 
-// amend returns the state that an abandoned room leaves to its next backend, so that the caller can modify it, and forces its commit.
+// amend returns the newest checkpoint's state for the caller to modify, and forces its commit. That state is what an abandoned room leaves
+// to its next backend.
 func (st *storedRoom) amend() *store.State {
 	st.Changed(MustWrite)
 	st.amended = true

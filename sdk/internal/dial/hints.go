@@ -37,8 +37,8 @@ var portHints = map[string]string{
 	"tls":  "check the port (default 7148), or use tcp:// for plain TCP",
 }
 
-// PortHint returns the advice for a client's address that seems to have the wrong port. It names the default port of the address's scheme,
-// and the scheme with or without TLS if there is one.
+// PortHint returns the advice for a client's address that seems to have the wrong port. It names the default port of the address's scheme
+// and, except for QUIC, suggests the scheme's counterpart with or without TLS, such as wss:// for ws://.
 func PortHint(addr string) string {
 	scheme, _, _ := strings.Cut(addr, ":")
 	return portHints[scheme]

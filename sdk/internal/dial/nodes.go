@@ -25,7 +25,7 @@ const (
 	unclaimedTimeout = 2 * time.Second
 )
 
-// Endpoint is a new connection to a node, over which the SDK has sent no secret yet.
+// Endpoint is the interface that Nodes needs of a new connection to a node: its remote address, and Close. The SDK has sent no secret yet.
 type Endpoint interface {
 	RemoteAddr() net.Addr
 	Close() error
@@ -42,7 +42,7 @@ type Result[T Endpoint] struct {
 	Took    time.Duration  // zero after a failure
 }
 
-// Discard closes the connection, if there is one.
+// Discard closes the connection of a successful dial whose result is not needed. After a failed dial, it does nothing.
 func (d Result[T]) Discard() {
 	if d.Err == nil {
 		_ = d.Conn.Close()
@@ -279,7 +279,8 @@ func (n *Nodes[T]) startSearch() <-chan Result[T] {
 	return s.found
 }
 
-// offer passes d to a dial and returns true. If no dial takes it within unclaimedTimeout, or ctx ends, it closes d and returns false.
+// offer passes the connection d to a waiting call of Dial, and returns true. If none takes it within unclaimedTimeout, or ctx ends, offer
+// closes d and returns false.
 func (s *search[T]) offer(ctx context.Context, d Result[T]) bool {
 	select {
 	case s.found <- d:

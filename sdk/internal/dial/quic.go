@@ -125,7 +125,7 @@ func (t *quicTransport) ExtendWriteDeadline() error { return extendWriteDeadline
 
 func (t *quicTransport) Datagrams() Datagrams { return t }
 
-// DetectsSilence returns true, because the monitor sees single packets, and so can tell packet loss from a silent node.
+// DetectsSilence returns true, because the goroutine of monitor sees single packets, and so can tell packet loss from a silent node.
 func (t *quicTransport) DetectsSilence() bool { return true }
 
 func (t *quicTransport) RemoteAddr() net.Addr { return t.conn.RemoteAddr() }

@@ -46,7 +46,7 @@ type Transport interface {
 	Endpoint
 }
 
-// Datagrams carries single frames beside a transport's stream.
+// Datagrams is the interface for sending and receiving single frames as unreliable datagrams, beside a transport's stream.
 type Datagrams interface {
 	// SendDatagram queues a frame without blocking, and drops it if the queue is full. It returns false only if the frame is too large.
 	SendDatagram(f *wire.Frame) bool

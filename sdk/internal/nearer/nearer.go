@@ -14,17 +14,18 @@ import (
 )
 
 const (
-	// Near is the smallest gain that is worth a move. An SDK whose round trip is no longer than this has no reason to probe.
+	// Near is the smallest gain in round trip that is worth a move to another node. An SDK within Near of its node need not probe.
 	Near = 10 * time.Millisecond
 	// Interval is the time between two rounds of probes, and the timeout of a probe.
 	Interval = 2 * time.Second
 
-	// An SDK returns to a node once it has been ready for steadyTime and a random part of spread, so that SDKs do not return all at once.
+	// An SDK returns to a nearer node once that node has been ready for steadyTime plus a random part of spread. The random part keeps the
+	// SDKs from returning all at once.
 	steadyTime = 7 * time.Second
 	spread     = 4 * time.Second
 	// Each setback, which is a return to a nearer node that fails or does not last, doubles steadyTime, up to maxSteadyTime.
 	maxSteadyTime = 32 * steadyTime
-	// LastingTime is how long the connection after a return must last. If it ends sooner, that counts as a setback.
+	// LastingTime is how long the connection must last after a return to a nearer node. If it ends sooner, the next return waits longer.
 	LastingTime = 2 * time.Minute
 )
 

@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	// A node's distance is the shortest round trip among its last samples successful probes, so that slow answers do not make it look far.
+	// samples is how many of a node's last successful probes count. Their shortest round trip is its distance, so slow answers do no harm.
 	samples = 8
 	// enoughSamples is the number of probes that IsPlainlyFar requires before it calls a node far.
 	enoughSamples = 3
-	// A node that is no nearer, or not ready, is probed again after a fraction of the time that it has been in that state, up to a longest
-	// pause. Each line has the divisor and that limit. A busy node looks far too, so the first pauses are short.
+	// A node that is far, or not ready, is probed again after a pause. That pause is its time in that state divided by farShare or
+	// failureShare, and at most maxFarPause or maxFailurePause. A busy node looks far too, so the first pauses are short.
 	farShare, maxFarPause         = 2, 30 * time.Minute
 	failureShare, maxFailurePause = 16, 30 * time.Second
 )

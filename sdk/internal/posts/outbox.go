@@ -70,8 +70,8 @@ func (o *Outbox) Remove(gone []store.Post) {
 	o.replace(kept)
 }
 
-// State returns the unsent posts and the last counter for a checkpoint. If there are posts, it includes name, which is the sending room's
-// name, or empty.
+// State returns the unsent posts and the last counter for a checkpoint. name is the sending room's name, or "" if it has none. The result
+// includes it only if there are posts.
 func (o *Outbox) State(name string) store.Outbox {
 	if len(o.posts) == 0 {
 		return store.Outbox{LastCounter: o.lastCounter}

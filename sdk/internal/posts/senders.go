@@ -24,13 +24,13 @@ type Senders struct {
 	shared  bool           // a checkpoint shares the array of list, so a change must copy it first
 }
 
-// Restore replaces the list of senders and the horizon of the forgotten ones with what the store has.
+// Restore replaces the list of senders, and the horizon (the last arrival of a forgotten sender's post), with what the store has.
 func (l *Senders) Restore(stored store.Senders) {
 	*l = Senders{horizon: stored.Horizon, list: stored.List, shared: true}
 }
 
-// State returns the list of senders, each with its last post, and the horizon of the forgotten ones, for a checkpoint. The result shares
-// the list, so the next change copies it first.
+// State returns, for a checkpoint, the list of senders with their last posts, and the horizon (the last arrival of a forgotten sender's
+// post). The result shares the list, so the next change copies it first.
 func (l *Senders) State() store.Senders {
 	l.shared = true
 	return store.Senders{Horizon: l.horizon, List: l.list}

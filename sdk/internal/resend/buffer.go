@@ -13,9 +13,9 @@ import (
 const (
 	// MessageOverhead is the number of bytes that each message counts against the limit, in addition to its payload.
 	MessageOverhead = 64
-	// maxInline is the size of the largest message that Buffer copies into its log.
+	// maxInline is the size in bytes of the largest message that is copied into Buffer.log. A larger one goes into Buffer.shared.
 	maxInline = 4 << 10
-	// sharedMarker replaces the size of a message that is in Buffer.shared.
+	// sharedMarker stands in Buffer.log in place of a message's size, to say that the message's bytes are in Buffer.shared.
 	sharedMarker = maxInline + 1
 )
 
@@ -51,7 +51,7 @@ func (m *Buffer) Acked() uint64 { return m.acked }
 // StartChannel stores the number of the last message as the one after which the session's newest channel starts.
 func (m *Buffer) StartChannel() { m.beforeChannel = m.last }
 
-// HasUnackedBeforeChannel reports whether a message from before the newest channel is still unacknowledged.
+// HasUnackedBeforeChannel reports whether a message from before the last call of StartChannel is still unacknowledged.
 func (m *Buffer) HasUnackedBeforeChannel() bool { return m.acked < m.beforeChannel }
 
 // AddGap drops all messages and continues at a random sequence number, as Renumber does. It also counts the gap as an unacknowledged

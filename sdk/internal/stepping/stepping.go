@@ -13,7 +13,7 @@ type Loop struct {
 	Context context.Context
 	// Interval is the time that one tick of the loop stands for. It is positive.
 	Interval time.Duration
-	// Step runs one tick of exactly the interval between the room's handlers, and waits for it. It runs none after Context has ended.
+	// Step runs one tick between the room's handlers, as if exactly Interval had passed, and waits for it. It runs none after Context ends.
 	Step func()
 }
 
@@ -33,12 +33,12 @@ func DriverOf(ctx context.Context) Driver {
 	return driver
 }
 
-// HurryPosts makes each of a backend's rooms with unsent posts commit at once, and returns the number of those rooms.
+// HurryPosts is a function that makes each of a backend's rooms with unsent posts commit at once, and returns the number of those rooms.
 type HurryPosts func() (rooms int)
 
 type hurryKey struct{}
 
-// WithHurry returns a context for a backend that stores its HurryPosts in *to before it attaches.
+// WithHurry returns a context that carries the pointer to. A backend that runs with it stores its HurryPosts there before it attaches.
 func WithHurry(ctx context.Context, to *HurryPosts) context.Context {
 	return context.WithValue(ctx, hurryKey{}, to)
 }

@@ -234,9 +234,9 @@ export class Committer {
   }
 
   /**
-   * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it tries once to
-   * commit the last checkpoint. If the room has been opened several times without a commit, it then waits with a backoff of up to
-   * MAX_RELEASE_DELAY_MS, unless the room is gone or the backend is stopping.
+   * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it instead tries once
+   * to commit the last checkpoint. If that abandoned room has been opened several times without a commit, it then waits with a backoff of
+   * up to MAX_RELEASE_DELAY_MS, unless the room is gone or the backend is stopping.
    */
   async saveForRelease() {
     const stored = this.#stored;
@@ -288,8 +288,8 @@ export class Committer {
   }
 
   /**
-   * Lets a deleted room send its posts, and tries once to remove them from its tombstone. If they stay there, the reminder loads the room
-   * again.
+   * Waits while a deleted room sends its posts, and then tries once to rewrite its tombstone without them. If that fails, it only logs a
+   * warning, and the room's reminder makes the cluster load the room again.
    */
   async sendLastPosts() {
     await this.#room.posts.drain();

@@ -8,8 +8,8 @@
 export const DEGRADED = 2 ** 32 - 2, FAILED = 2 ** 32 - 1;
 
 /**
- * How long a backend keeps its rooms after a failed check, counted from the check's start and from its end. The later of the two times
- * applies. If the store fails for all backends, this gives each of them time to report the failure.
+ * After a failed check of the store, a backend reports FAILED at the later of two times: FAIL_AFTER_MS after the check's start, and
+ * FAIL_AFTER_HANG_MS after its end. If the store fails for all backends, this gives each of them time to report the failure first.
  */
 const FAIL_AFTER_MS = 3000, FAIL_AFTER_HANG_MS = 2000;
 /**

@@ -64,9 +64,9 @@ export class StoreIdentity {
   }
 
   /**
-   * Returns if the found ID is the backend's own, or was accepted before. It also accepts, remembers and logs a changed ID if the store
-   * contains a room that this backend has opened, in that epoch or a later one, and otherwise throws. A wrong store may contain rooms too,
-   * so the wanted room counts as evidence only if the backend has opened no room yet.
+   * Throws unless the ID that was found in the store is acceptable: the backend's own, or one that it has accepted before. It also accepts,
+   * remembers and logs a changed ID if the store contains a room that this backend has opened, in that epoch or a later one. A wrong store
+   * may contain rooms too, so `wanted`, the room about to be opened, counts as evidence only if the backend has opened no room yet.
    * @param {CheckedBucket} bucket @param {string} found @param {KnownRoom[]} wanted
    */
   async #acceptID(bucket, found, wanted) {
@@ -105,8 +105,8 @@ async function hasAnyRoom(bucket, rooms) {
 
 /**
  * Returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the room is
- * missing or damaged. A single state does not count, because a commit leaves one in the empty directory below a mount that has just
- * been lost.
+ * missing or damaged, and also if that epoch has only one state record and no seal. A commit leaves just such a record in the empty
+ * directory below a mount that has just been lost.
  * @param {CheckedBucket} bucket @param {string} id
  * @param {boolean} countsDeleted whether a deleted room counts too. Set it only for a room without a row in the cluster's table,
  *   because the deletion of a room that still has a row may have failed below a lost mount

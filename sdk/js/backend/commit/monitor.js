@@ -20,12 +20,12 @@ export { DEGRADED, FAILED } from "./health.js";
 
 /** The pause between two checks, and the age at which a room's call counts as slow. */
 const CHECK_INTERVAL_MS = 1000;
-/** How long a check waits while no call makes progress. It is counted in steps, so a blocked event loop does not look like a hang. */
+/** A check hangs after HANG_AFTER_MS in which no call makes progress. Timer steps count that time, so a blocked event loop is no hang. */
 const HANG_AFTER_MS = 5500, HANG_STEP_MS = 250;
 /** A room's call to the store times out after HUNG_CALL_MS if a check has failed meanwhile, and otherwise after MAX_CALL_MS. */
 const HUNG_CALL_MS = 10_000, MAX_CALL_MS = 60_000;
 
-/** A check has failed or timed out, although the store still serves the rooms' calls. */
+/** The error for a check that has failed or timed out while the store still serves the rooms' calls. It leaves the health unchanged. */
 class BusyError extends Error {}
 
 /**
@@ -42,7 +42,7 @@ export class StoreMonitor {
   #bucket;
   #log;
   #health;
-  /** Tells whether the bucket is still the same store. It is undefined before `run`. @type {StoreIdentity | undefined} */
+  /** The object that checks whether the bucket is still the same store, or undefined before `run`. @type {StoreIdentity | undefined} */
   #identity;
   /** Whether a room's call has failed or is slow, and no room has written since. */
   #mustWrite = false;

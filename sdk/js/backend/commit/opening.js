@@ -8,8 +8,8 @@ import { assumeChecked } from "../store/store.js";
  */
 export class OpeningBucket {
   /**
-   * Makes the next `list` return the last listing, or at first an empty one. The first listing of `openStore` may be of any age, because
-   * an opener can pause after it.
+   * If true, the next `list` returns the previous listing, or an empty one if there was none, without asking the store. That is safe for
+   * the first listing of `openStore`, which may be of any age anyway, because a backend can pause after it.
    */
   repeatsListing = false;
   #bucket;
@@ -19,7 +19,7 @@ export class OpeningBucket {
   /** @param {Bucket} bucket one that has passed `checkStore` @param {() => Promise<void>} [confirm] */
   constructor(bucket, confirm) {
     this.#bucket = bucket;
-    /** Checks the store's ID concurrently with each listing. */
+    /** An optional function that checks the store's ID. `list` calls it concurrently with each listing. */
     this.confirm = confirm;
     this.create = bucket.create.bind(bucket);
     this.read = bucket.read.bind(bucket);

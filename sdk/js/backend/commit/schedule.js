@@ -8,8 +8,8 @@ export const SAVE_INTERVAL_MS = 1000;
  */
 const MAX_UNSAVED = 16 << 10, MESSAGE_COST = 64;
 /**
- * The limit for the size of a client's messages that the room has handled but not committed. It is half of the smallest default send
- * buffer, which must also have space for the client's next message. The clients that use UDP have much smaller buffers.
+ * How many bytes of one client's messages a room may handle ahead of its commits before it pauses. MAX_LEAD is half of the smallest default
+ * send buffer, which must also hold the client's next message. MAX_LEAD_OVER_UDP is for the much smaller buffers of UDP clients.
  */
 const MAX_LEAD = 512 << 10, MAX_LEAD_OVER_UDP = 32 << 10;
 /**
@@ -24,7 +24,7 @@ export class CommitSchedule {
   urgent = false;
   /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
   retryAt;
-  /** When the room must pause unless a commit succeeds: `pauseAfter` after the first start since the last success, or else Infinity. */
+  /** When the room must pause: `pauseAfter` after the start of the first commit since the last success, or Infinity if none has started. */
   pauseAt = Infinity;
 
   #saveEvery;
@@ -48,9 +48,12 @@ export class CommitSchedule {
   }
 
   /**
-   * Returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides: the retry time after
-   * a failure, now if it is urgent, `saveEvery` after the last start unless a client waits, at once for reliable messages or somewhat later
-   * if ticks are late, and otherwise SAVE_INTERVAL_MS after the first call for these changes.
+   * Returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides:
+   * - After a failure, it is the time of the retry.
+   * - An urgent commit is due now.
+   * - If `saveEvery` is set and no client waits, it is `saveEvery` after the last commit's start.
+   * - With unsaved reliable messages, the commit is due at once, or up to MAX_SPACING_MS after the last start if ticks are late.
+   * - Otherwise, it is SAVE_INTERVAL_MS after the first call of `due` for these changes.
    * @param {number} now
    */
   due(now) {
@@ -92,8 +95,8 @@ export class CommitSchedule {
   }
 
   /**
-   * Reports whether one more message would take a client's uncommitted bytes beyond its transport's limit, so that a reply could make the
-   * client send more than it can keep. A single message always fits.
+   * Reports whether one more message would take a client's uncommitted bytes beyond MAX_LEAD, or MAX_LEAD_OVER_UDP over UDP, so that the
+   * client's send buffer could overflow. It is false for a client without uncommitted messages, whatever the size.
    * @param {string} client @param {number} size @param {string} transport
    */
   exceedsLead(client, size, transport) {

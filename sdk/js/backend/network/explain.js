@@ -1,7 +1,7 @@
 import { CloseError } from "../checks.js";
 import { DialError, causeOf } from "./outbound.js";
 
-/** The addresses at which `trunkline dev` may listen without a certificate of the user's own. */
+/** Matches the loopback addresses without a TLS scheme, at which the node may be `trunkline dev`. */
 const DEV_ADDRESS = /^((ws|http):\/\/)?(localhost|127(\.\d+){3}|\[::1\])(:|\/|$)/i;
 
 /**

@@ -3,7 +3,7 @@
 
 import { nthPause } from "../pacing/backoff.js";
 
-/** The smallest gain that is worth a move. A backend whose round trip is no longer than this has no reason to probe. */
+/** The smallest gain in round trip that is worth a move to another node. A backend within NEAR_MS of its node need not probe. */
 export const NEAR_MS = 10;
 /** The time between two rounds of probes, and the timeout of a probe. */
 export const INTERVAL_MS = 2000;
@@ -11,7 +11,7 @@ export const INTERVAL_MS = 2000;
 const STEADY_MS = 7000, SPREAD_MS = 4000;
 /** Each return that fails, or lasts for less than LASTING_MS, doubles STEADY_MS, at most MAX_DOUBLINGS times. */
 const LASTING_MS = 120_000, MAX_DOUBLINGS = 5;
-/** The number of probes whose shortest round trip counts, so that slow answers do not make a node look far. */
+/** How many of a node's last successful probes count. Their shortest round trip is its distance, so slow answers do no harm. */
 const SAMPLES = 8;
 // The pause before the next probe of a far or unready node is a fraction of the time that the node has been in that state. A busy node
 // looks far too, so the first pauses are short.
@@ -67,7 +67,7 @@ export class Backoff {
 class Candidate {
   /** The round trips of the last successful probes. @type {number[]} */
   roundTrips = [];
-  /** The result of the last probe. @type {boolean | undefined} */
+  /** Whether the last probe found the node ready, or undefined before the first. @type {boolean | undefined} */
   ready;
   /** Whether the node is measured, and no nearer than the current one. */
   far = false;
@@ -125,7 +125,11 @@ export class Survey {
     for (const node of this.#nodes.values()) if (!node.ready) node.since = node.probedAt;
   }
 
-  /** Returns the nearest ready node, if it is nearer than the current one and has been ready for the time `wait`. @param {number} own @param {number} wait */
+  /**
+   * Returns the address of the nearest ready node, if that is nearer than the current one and has been ready for the time `wait`.
+   * Otherwise it returns undefined.
+   * @param {number} own @param {number} wait
+   */
   choice(own, wait) {
     let choice, shortest = own;
     for (const [address, node] of this.#nodes) {

@@ -6,9 +6,9 @@ import { Dialer, parseAddress } from "./dial.js";
 
 /** How long a configured address is dialed before the learned ones are tried too. */
 const HEAD_START_MS = 250;
-/** How long a connection to a node that has failed, or has sent the backend away, waits for a connection to another node. */
+/** How long a dial that has reached an avoided node (one that has failed, or sent the backend away) waits for a connection to another. */
 const AVOID_WAIT_MS = 500;
-/** The delay before a search also dials its next address, and the longer delay before its first avoided address. */
+/** A search dials one more learned address every STAGGER_MS, but waits AVOIDED_STAGGER_MS before the first address that it should avoid. */
 const STAGGER_MS = 150, AVOIDED_STAGGER_MS = 1000;
 const SEARCH_MS = 3000;
 /** How long a search keeps a connection that no dial has taken. A node closes a silent connection after 5 seconds. */
@@ -187,7 +187,7 @@ export class NodeDialer {
     this.learn(origin, this.#learned.filter((address) => address !== remote));
   }
 
-  /** If a dial has reached a learned address, makes later dials prefer other nodes, until `accepted`. @param {Dialed} [dialed] */
+  /** Makes later dials avoid a connection's node until `accepted` is called, if its address is a learned one. @param {Dialed} [dialed] */
   avoid(dialed) {
     const remote = dialed?.remote;
     if (remote && this.#learned.includes(remote)) this.#avoided = [...this.#avoided.filter((address) => address !== remote), remote];

@@ -120,8 +120,8 @@ export const causeOf = (error) => error.message.trim() || String(error.code);
 const variableFor = (forTLS) => forTLS ? "HTTPS_PROXY" : "HTTP_PROXY";
 
 /**
- * Opens the TCP connections of one backend, directly or through the HTTP proxy that the environment names. A signal ends a dial, and later
- * its connection.
+ * Opens the TCP connections of one backend, directly or through the HTTP proxy that the environment names. Each dial takes an AbortSignal,
+ * which cancels the dial or, if that has succeeded, destroys the connection.
  */
 export class Outbound {
   #options;

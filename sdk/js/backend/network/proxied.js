@@ -10,7 +10,7 @@ import { Outbound, endpointOf, secure } from "./outbound.js";
 
 const MAX_REDIRECTS = 20;
 const REDIRECTS = [301, 302, 303, 307, 308], WITHOUT_BODY = [204, 205, 304];
-/** The first timeout ends a dial that the proxy never answers. The second closes an idle connection before the proxy does. */
+/** DIAL_TIMEOUT_MS ends a dial that the proxy never answers. IDLE_TIMEOUT_MS closes an idle connection before the proxy does. */
 const DIAL_TIMEOUT_MS = 10_000, IDLE_TIMEOUT_MS = 4000;
 
 /** An HTTP agent that opens and reuses connections with one set of TLS options, or without TLS. They use the proxy if one applies. */
@@ -76,8 +76,9 @@ function agentFor(url, tls = {}) {
 }
 
 /**
- * Works like `fetch`, with the tunnel's rules for proxies and with TLS options. It calls the runtime's `fetch` on Bun, or if neither is
- * needed. Otherwise it buffers the request's body, sends the request with node:http, and follows up to MAX_REDIRECTS redirects itself.
+ * Works like `fetch`, but uses the proxy that the environment names, and takes TLS options. On Bun, or if it needs no proxy and has no TLS
+ * options, it calls the runtime's `fetch`. Otherwise it buffers the request's body, sends the request with node:http, and follows up to
+ * MAX_REDIRECTS redirects itself.
  * @param {URL} url @param {RequestInit} init @param {ConnectionOptions} [tls] it applies only to the URL's origin @returns {Promise<Response>}
  */
 export async function fetchThroughProxy(url, init, tls, redirects = 0) {
