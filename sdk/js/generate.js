@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** The packages that speak the wire protocol. */
+/** The folder names of the two npm packages that speak the wire protocol, and so get a copy of codec.js. */
 export const SDKS = ["client", "backend"];
 /** The npm packages in the order of their generation, because each may depend on the declarations of the earlier ones. */
 export const PACKAGES = [...SDKS, "rooms"];

@@ -1,5 +1,5 @@
 // The JavaScript files that are older than the checks for the whole repository. ESLint skips them, and tsc checks only those of
-// the two packages. Every other file is checked, so add nothing to this list.
+// the packages client and backend. Every other file is checked, so add nothing to this list.
 
 const folders = {
   "console": `

@@ -16,11 +16,11 @@ import { decodeText } from "./runtime.js";
 const unsaved = {};
 /** Whether a node has issued or renewed each login since the page was loaded, by storage and key. @type {Record<string, boolean>} */
 const confirmed = {};
-/** The promise of this page's latest task that changes a login. The next task waits for it. @type {Promise<unknown>} */
+/** The promise of this page's latest `inTurn` task: a login, renewal or logout. The next task waits for it. @type {Promise<unknown>} */
 let lastChange = Promise.resolve();
 
 /**
- * Returns the claims of a token without verifying it, or none if it is malformed.
+ * Returns the claims of a token without verifying it, or an empty object if it is malformed.
  * @param {string} token
  * @returns {Record<string, any>}
  */
@@ -41,7 +41,7 @@ function claimsOf(token) {
  */
 export const userOf = (token) => claimsOf(token).sub ?? claimsOf(token).id ?? "";
 
-/** Returns a reader and writer of an app's login in the browser's storage. @param {string} app @param {Guest["remember"]} remember */
+/** Returns an object that reads and writes an app's login in the browser. @param {string} app @param {Guest["remember"]} remember */
 function slotOf(app, remember) {
   const storage = remember === "tab" ? "sessionStorage" : "localStorage", key = "trunkline login " + String(app).toLowerCase();
   const name = storage + key;
@@ -85,9 +85,9 @@ const newUser = async ({ nickname, remember, ...app }) =>
     JSON.stringify({ nickname, renewable: remember ? true : undefined }))).token;
 
 /**
- * Returns the remembered user's token, and saves any new one. It renews the token once per page, because the cluster may have stopped
- * accepting it, after half its lifetime, and for a new nickname. It creates a user if none is saved, or the node refuses the renewal for
- * good. After a temporary failure it returns the saved token, and throws if that has expired or was rejected.
+ * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
+ * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or the node refuses the renewal
+ * for good. After a temporary failure it returns the saved token, but throws if that token has expired or was rejected.
  * @param {App & Guest} options
  * @param {string} [old] a token that must be replaced @param {boolean} [rejected] whether a node has rejected it
  * @returns {Promise<string>}

@@ -101,7 +101,7 @@ function forwardEvents(session, link, name) {
 }
 
 /**
- * Reports whether an error is a refusal. With the call that has thrown it, `error.code` has the type of that call's codes.
+ * Reports whether an error is a `Refusal`. The optional `call` only narrows the type of `error.code` to that call's codes.
  * @template {string} [Code=string]
  * @param {unknown} error
  * @param {{ readonly codes?: Code }} [call]

@@ -18,8 +18,8 @@ const CLOSE_MS = 5000;
 /** The bytes of MAX_CALL that are reserved for a message's fields other than its call and input. */
 const ENVELOPE = 256;
 /**
- * A page confirms replies at once if their message is longer than this and no call is open. Otherwise it does so with its next call,
- * because each message costs the room a commit.
+ * If a room's message with replies has more characters than this and no call is open, the page confirms the replies at once. Otherwise
+ * it confirms them with its next call, because each message of a page costs the room a commit.
  */
 const LARGE_MESSAGE = 1024;
 
@@ -189,8 +189,8 @@ export class Link {
   }
 
   /**
-   * Sends the unsent calls that fit into the window, or refuses them if the page's version is outdated. Calls other than `create` wait for
-   * the first view, which shows that the room exists, admits the user, and has the page's version.
+   * Sends the unsent calls among the oldest WINDOW open ones, or refuses all unsent calls if the page's version is outdated. Calls other
+   * than `create` wait for the first view, which shows that the room exists, admits the user, and has the page's version.
    */
   #sendCalls() {
     if (this.#isOutdated) {

@@ -21,7 +21,7 @@ class Membership {
    * @type {Map<(link: Link) => () => void, () => void>}
    */
   #listeners = new Map();
-  /** The room's calls, which stay the same functions across renders. @type {Map<string, unknown>} */
+  /** Caches the function for each call of the room by name, so that it stays the same across renders. @type {Map<string, unknown>} */
   #calls = new Map();
 
   /** @param {() => Link} makeLink */
@@ -39,7 +39,7 @@ class Membership {
     this.#link.open();
     return () => {
       this.#notify = undefined;
-      // Leave the room in a microtask, unless React has subscribed again, as StrictMode does. Another effect's cleanup may still call.
+      // Leave in a microtask, as another effect's cleanup may still call the room. Stay if React resubscribes, as StrictMode does.
       queueMicrotask(this.#leaveUnlessMounted);
     };
   };

@@ -10,7 +10,7 @@ const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 60_000;
  * the room. It also holds the alarm back briefly after a load, and removes a deleted room from the store.
  */
 export class Alarm {
-  /** The alarm is held until this time, so that returning users' calls beat a deadline. It is 0 if the loaded room had nobody online. */
+  /** The alarm waits until this Unix time in ms, so that returning users' calls run first. It is 0 if nobody was online at the load. */
   heldUntil;
   #host;
   #pause = FIRST_RETRY_MS;

@@ -64,7 +64,7 @@ function handlersOfKind(kind, rejoinWait) {
     ...kind.hasPostFailed && { postFailed: ({ data }, failure) => receiveFailure(data.host, failure) },
     request: ({ data }, request, caller) => answer(data.host, request, caller),
     alarm: ({ data }, { retries }) => data.alarm.fire(retries),
-    // Continue after an exception, which has changed nothing. Reload after `postFailed`, because only then does the SDK repeat it.
+    // An exception has changed nothing, so the room continues. If `postFailed` has thrown, it reloads, so that the SDK calls that again.
     error: (_room, _error, { handler }) => handler === "postFailed" ? "reload" : "continue",
   };
 }

@@ -20,7 +20,7 @@ import { Run } from "./run.js";
  * @property {"read" | "write"} [access]
  */
 
-/** The size limit of a call's result as JSON, in bytes. Results are saved, unlike the answers to other rooms. */
+/** The size limit of a call's result as JSON, in bytes, because results are saved. The answer to an `ask` is not saved, and is exempt. */
 const MAX_RESULT = 32 << 10;
 const MAX_DETAIL = 1000;
 /** The functions without a caller who could receive a refusal. In them, a refusal that an `ask` throws counts as an exception. */
@@ -109,7 +109,7 @@ export class Host {
   }
 
   /**
-   * Throws an exception from outside any handler again in `room.do`, so that the log, a rollout and the test kit learn of it.
+   * Reports an error by throwing it inside `room.do`, where the SDK catches it, so that the log, a rollout and the test kit learn of it.
    * @param {unknown} error
    */
   report(error) {
@@ -119,8 +119,8 @@ export class Host {
   }
 
   /**
-   * Applies a run's alarm, posts, state, online users and deletion to the room, and publishes any change with the run's events. It throws
-   * before the first change, for example if the result exceeds 32 KiB or the state is no JSON.
+   * Applies a run's alarm, posts, state, online users and deletion to the room, and publishes any change with the run's events. If a check
+   * fails, for example because the result exceeds 32 KiB or the state is no JSON, it throws and has changed nothing.
    * @param {Run} run @param {unknown} result
    */
   #apply(run, result) {

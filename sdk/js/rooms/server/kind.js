@@ -6,7 +6,7 @@ import { adopt, runOf } from "./run.js";
 
 /** The methods of a room's class that only this package calls, and that pages and other rooms cannot reach. */
 const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick", "postFailed"];
-/** Reserved names. On a page, a room's handle has these members beside its calls, and a game has these beside its kinds. */
+/** The names that a call (first list) or a kind (second list) cannot have, because a page's room handle or game object uses them. */
 const TAKEN_BY_HANDLES = ["id", "state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
 const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];
 const DEFAULT_TICK_MS = 1000;

@@ -7,7 +7,7 @@ import { encodeUse } from "./run.js";
 /** @import { FailedPost } from "../shared/types.js" */
 /** @import { Host } from "./host.js" */
 
-/** How much of a lost post the log shows, so that an operator can repair the loss. */
+/** How many characters of a lost post the log shows, so that an operator can repair the loss. */
 const MAX_LOGGED = 500;
 
 /** Parses the JSON `["method", argument, ...]` into `{ method, args }`, and returns undefined for anything else. @param {string} text */

@@ -9,7 +9,7 @@ const CREATE_WAIT_MS = 5000;
 /** Turns a room's sessions into users who join and leave. The list of those users is saved, so a crash neither repeats a join nor loses a leave. */
 export class Presence {
   #host;
-  /** The sessions in a missing room, each with a token that stands for its newest wait. @type {Map<Session, object>} */
+  /** The sessions that wait for `create`, each with a unique object by which an outdated timer is ignored. @type {Map<Session, object>} */
   #waiting = new Map();
 
   /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
@@ -105,8 +105,8 @@ export class Presence {
   }
 
   /**
-   * Closes a session whose join has failed, with the CloseError's code, or with TRY_LATER after reporting any other error. The session may
-   * be the creator's, so it first gets its reply after the commit.
+   * Closes a session whose join has failed, with the CloseError's code, or with TRY_LATER after reporting any other error. It first waits
+   * for the commit and sends the pending replies, because the session may have called `create`.
    * @param {Session} session @param {unknown} error
    */
   #turnAway(session, error) {

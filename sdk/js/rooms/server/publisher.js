@@ -46,7 +46,7 @@ export class Publisher {
   }
 
   /**
-   * Sends a change to the pages once it is committed, and drops it if the room leaves first. Call it in the handler that has made it.
+   * Sends a change to the pages once it is committed, unless the room leaves this backend first. Call it in the handler that has made it.
    * @param {Change} change
    */
   add(change) {
@@ -87,8 +87,8 @@ export class Publisher {
         if (!seat) send(session, events);
         else showSeat(session, seat, moment, events, online.has(session.user) ? views : undefined);
       } catch (error) {
-        // If a page's view throws, keep its session, because a fixed release could not undo the user's `leave`. Keep its newest replies
-        // for the retry, up to the number of calls that a page may have open, and report only the first error.
+        // If a page's view throws, keep its session: closing it would run the user's `leave`, which no later bug fix could undo. Keep
+        // its newest replies for the retry, up to the number of calls that a page may have open, and report only the first error.
         seat?.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
         if (!hasFailed) this.#source.report(error);
         hasFailed = true;

@@ -10,7 +10,7 @@ import { noteRefusal, runOf } from "./run.js";
 /** The format of a refusal's code. The code must fit into a close reason, which has at most 123 bytes. */
 const CODE = /^[\x20-\x7e]{1,100}$/;
 
-/** The ID of the room whose constructor runs, so that its first state can use it. */
+/** The ID of the room whose constructor is running, so that the initial values of its fields can use `this.id`. */
 let constructedID = "";
 
 /** @param {RoomClass} Class @param {string} id */
@@ -45,7 +45,7 @@ export class Room {
     return runOf(this).caller.name ?? "";
   }
 
-  /** The name of the room that has posted, such as "bag:ann". It is "" in all other functions. */
+  /** In a method that a post runs, the name of the sending room, such as "bag:ann". It is "" in all other functions. */
   get from() {
     return runOf(this).caller.from ?? "";
   }
@@ -111,7 +111,7 @@ export class Room {
 }
 
 /**
- * A function that pages may call.
+ * What `call` returns: a function of a room that pages may call, with the schema of its input.
  * @template Input @template Result
  */
 export class Call {
@@ -170,7 +170,8 @@ export function event() {
 }
 
 /**
- * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that discards it fails.
+ * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that does neither with
+ * its refusal fails with an error.
  * @template {string} Code
  * @param {Code} code up to 100 characters of ASCII, such as "no-item"
  * @param {string} [detail] the message of a call's error

@@ -59,7 +59,7 @@ function settle(container) {
 }
 
 /**
- * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless that is a JSON object or array.
+ * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless the state is a JSON object or array.
  * @param {unknown} state @param {object} [before] @returns {object}
  */
 export function seal(state, before) {
@@ -110,7 +110,7 @@ export class Run {
     return this.#caller;
   }
 
-  /** The connections of the users who are online. It throws in a view, because their changes reach no page, and in an asked method. */
+  /** The sessions of the online users. It throws in a method that `ask` runs, and in a view, which is not updated when sessions change. */
   get sessions() {
     this.#requireWrite("use this.sessions");
     const online = new Set(this.online);

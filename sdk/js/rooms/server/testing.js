@@ -188,7 +188,10 @@ export class TestGame {
     await this.#finish("the alarm", this.app.fireAlarm(name));
   }
 
-  /** Runs a room's `tick`, with exactly `tickEvery` as the elapsed time. @param {keyof R & string} kind @param {string} [id] @param {number} [count] */
+  /**
+   * Runs a room's `tick` `count` times (once by default), each with exactly `tickEvery` as the elapsed time.
+   * @param {keyof R & string} kind @param {string} [id] @param {number} [count]
+   */
   async tick(kind, id = "", count = 1) {
     await this.#finish("the ticks", this.app.tick(nameOf(kind, id), count));
   }
@@ -225,7 +228,7 @@ export class TestGame {
     }
   }
 
-  /** Waits until connected pages have current views. Each makes an unknown call, whose refusal follows all earlier changes of its room. */
+  /** Waits until connected pages have current views. Each calls the invalid name "", whose refusal arrives after all earlier changes. */
   async #awaitViews() {
     const joined = [...this.#links].filter(({ snapshot }) => snapshot.status === "connected");
     await Promise.allSettled(joined.map((link) => link.call("", undefined)));

@@ -9,7 +9,7 @@ export class Refusal extends Error {
   /** @param {Code} code @param {string} [detail] becomes the message */
   constructor(code, detail) {
     super(detail ?? code);
-    /** What the room has passed to `refuse`, or one of the package's own codes. */
+    /** The code that the room has passed to `refuse`, or one of the package's own, such as "not-found". */
     this.code = code;
   }
 }

@@ -63,7 +63,7 @@ function diffArrays(whole, b, path, patches) {
 }
 
 /**
- * Returns how many of its oldest entries a list such as a chat has lost, if the rest is unchanged. Otherwise it returns 0.
+ * Returns how many entries the old list `a` has lost at its front, as a chat does, if `b` begins with the rest. Otherwise it returns 0.
  * @param {unknown[]} a @param {unknown[]} b
  */
 function countDropped(a, b) {
