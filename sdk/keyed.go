@@ -70,8 +70,8 @@ func hashFields(fields ...[]byte) [16]byte {
 	return [16]byte(h.Sum(nil))
 }
 
-// keep returns a keyed request's entry with the response's status, and with the whole response if that is complete and small enough. If a
-// detached handler has not chosen the status yet, a duplicate gets 202.
+// keep returns entry with the response's status added, and the whole response if that is complete and at most commit.MaxKeptResponse
+// bytes. If a detached handler has not chosen the status yet, the entry has 202.
 func (w *responseWriter) keep(entry store.Request) store.Request {
 	entry.Status = uint16(cmp.Or(w.status, http.StatusAccepted))
 	if size := 2 + len(w.lines) + len(w.body); w.completed && !w.broken && size <= commit.MaxKeptResponse {

@@ -122,9 +122,9 @@ func quoteKind(name []byte) string {
 	return `"` + string(quoted) + `"`
 }
 
-// selectKind gives a starting room its name and the handlers of its kind, and returns the data for NewRoom. The kind is the one that the
-// store has. If stored is empty, the name of a loaded room or the data of a created one selects it. It fails if no handlers fit, or if a
-// moved room needs its name and no caller comes within nameWait.
+// selectKind gives a starting room its name and the handlers of its kind, and returns the data for NewRoom. stored names the kind that the
+// store has for the room. If it is empty, the name of a loaded room or the data of a created one selects the kind. selectKind fails if no
+// handlers fit, or if a moved room needs its name and no caller comes within nameWait.
 func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte, err error) {
 	if loading {
 		err = r.awaitName()
@@ -191,8 +191,8 @@ func (r *Room) findCreatedKind(data []byte) (k *kind, rest []byte, err error) {
 	return k, rest, err
 }
 
-// awaitName waits for a caller to supply the name of a room that a move has loaded, if its kind depends on the name and no store has that.
-// It returns errNoName if nobody comes within nameWait.
+// awaitName waits for a caller to supply the name of a room that a move has loaded, if the room is not stored and its kind depends on the
+// name. It returns errNoName if nobody comes within nameWait, or the room leaves.
 func (r *Room) awaitName() error {
 	declared := r.b.kinds.declared
 	lacksName := r.life.loader == byMove && len(declared) > 0 && !r.deletion.wasStored && declared[r.id.String()] == nil

@@ -88,8 +88,8 @@ func (l *lifecycle) purpose(loading bool) commit.Purpose {
 	return commit.ToCreate
 }
 
-// ending says what the store keeps of a room that is gone: nothing if its creation was unfinished or canceled, its latest changes if it
-// was active (initialized), and otherwise its last commit.
+// ending returns the commit.Ending that decides what the store keeps of a room that is gone: nothing if its creation was unfinished or
+// canceled, its latest changes if it was active (initialized), and otherwise its last commit.
 func (l *lifecycle) ending(initialized bool) commit.Ending {
 	switch {
 	case l.unborn || l.createCanceled.Load():

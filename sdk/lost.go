@@ -27,8 +27,8 @@ func (l *lostMessages) add(seq uint64) {
 	l.seqs = append(l.seqs, seq)
 }
 
-// takeDue returns the unreported lost messages up to the number acked, and marks them as reported. binds changes with each new channel
-// of the session. A new channel gets all notices again, because the previous connection may have lost them.
+// takeDue returns the numbers of the unreported lost messages up to acked, and marks them as reported. binds counts the session's channels
+// so far. A new channel gets all notices again, because the previous connection may have lost them.
 func (l *lostMessages) takeDue(acked, binds uint64) []uint64 {
 	if l.binds != binds {
 		l.reported = 0

@@ -10,9 +10,9 @@ import (
 
 // This file has the part of a postSender that tells its room of the posts that are given up.
 
-// reportFailure removes one failed post and passes it to Handlers.PostFailed, after a checkpoint and under a lease. Without that handler,
-// it logs the post. It reports only one, so that ticks can run between several failures. The handler's changes and the post's removal go
-// into the same checkpoint. If the handler fails, the room drops its uncommitted changes and is released.
+// reportFailure takes a checkpoint, waits for the lease, and then removes one failed post and passes it to Handlers.PostFailed. Without
+// that handler, it logs the post. It reports only one, so that ticks can run between several failures. The handler's changes and the post's
+// removal go into the same checkpoint. If the handler fails, the room drops its uncommitted changes and is released.
 func (s *postSender) reportFailure() {
 	q := s.findFailure()
 	if q == nil {
@@ -88,7 +88,7 @@ func (s *postSender) callHandler(q *postQueue) {
 	s.room.releaseAfterPanic(wire.HandlerPostFailed)
 }
 
-// runHandler calls Handlers.PostFailed. If that fails, it returns the error, or nil if Handlers.Error lets the room go on.
+// runHandler calls Handlers.PostFailed. It returns an error only if the handler fails and Handlers.Error does not let the room go on.
 func (s *postSender) runHandler(failure PostFailure) error {
 	err := s.failures.call(wire.HandlerPostFailed, nil, func() error {
 		s.room.callPostFailed(failure)

@@ -16,8 +16,8 @@ import (
 const (
 	// The pause before a batch of posts is sent again after a failure doubles between these limits.
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
-	// A post whose target is refused for its unknown kind is sent again until it is unknownKindWait old. This limit does not apply if the
-	// sender asks for retries.
+	// If the target's backend does not know the target's kind, a post is sent again until it is unknownKindWait old. This limit does not
+	// apply if the sender asks for retries.
 	unknownKindWait = 10 * time.Minute
 	// turnTime is how long the remaining posts are tried after an earlier post was given up, even if they have grown too old behind it.
 	turnTime = 10 * time.Minute
@@ -51,8 +51,8 @@ func (q *postQueue) awaitsTry() bool {
 	return len(q.posts) > 0 && q.inFlight == 0 && len(q.failures) == 0
 }
 
-// beginTry fills an empty batch with the queue's first post, and further ones while it stays within wire.MaxPost, and marks them as in
-// flight. retries says whether this try asks the target to retry a failed handler.
+// beginTry fills an empty batch with the queue's first post, and with further ones up to a size of wire.MaxPost bytes, and marks them as
+// in flight. retries says whether this try asks the target to retry a failed handler.
 func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
 	q.retries = retries
 	size := batch.HeadSize()
@@ -157,8 +157,8 @@ func (q *postQueue) reasonOfRefusal(n wire.PostNumber) PostReason {
 	return PostRefused
 }
 
-// retry starts a longer pause after a batch has failed. tried is how many of the queue's first posts have failed with it. Those of them
-// that are older than retryTime are given up, but not within turnTime after an earlier post was. So are all that an operator has given up.
+// retry starts a longer pause after a try has failed for the queue's first tried posts. It gives up those of them that are older than
+// retryTime, unless an earlier post was given up within the last turnTime. It always gives up the posts that an operator's giveUp covers.
 func (q *postQueue) retry(tried int, reason PostReason, problem string, now time.Time) {
 	q.pause = backoff.Next(q.pause, minPostPause, maxPostPause)
 	q.notBefore = now.Add(q.pause)

@@ -16,8 +16,8 @@ import (
 // senders would otherwise keep the room from serving anyone.
 const targetRest = 4 * time.Second
 
-// receivingRoom has the methods of Room with which a postReceiver runs Handlers.Post, releases the room if that fails, and calls
-// mayBlockKind to decide whether a post alone makes the room wanted.
+// receivingRoom has the methods of Room that a postReceiver calls: to run Handlers.Post, to release the room if that fails, and to decide
+// whether the mere arrival of a post marks the room as wanted.
 type receivingRoom interface {
 	mayBlockKind() bool
 	callPost(Post) error
@@ -76,8 +76,8 @@ func (p *postReceiver) begin(q *request) {
 	p.requests.respondAfterCommit(q)
 }
 
-// senderOf returns the kind of a batch's sender and whether it asks for retries, from the request's head. If the sender's SDK or node is
-// too old to send these, the sender's name gives the kind.
+// senderOf returns the sending room's kind, and whether that room asks for retries of a failed handler, from the request's head. If its
+// SDK or node is too old to send these, its name gives the kind, and it asks for no retries.
 func (p *postReceiver) senderOf(q *request) wire.PostSender {
 	if sender := wire.PostSenderOf(&q.head); sender != nil {
 		return *sender
@@ -183,7 +183,7 @@ func (p *postReceiver) restKey() retryKey { return retryKey{room: p.id, handler:
 
 // prepareRetry reports whether a post whose handler has failed may run again, and if so takes a checkpoint and waits for the lease. The
 // post's pauses must be over, and it must be the first of its batch, so that another failure cannot keep earlier posts from being
-// confirmed. Otherwise prepareRetry marks the batch as failed. In both cases, it lists the post as the one expected from its sender.
+// confirmed. Otherwise prepareRetry marks the batch as failed. In both cases, it calls expect, so that the sender is not forgotten.
 func (p *postReceiver) prepareRetry(b *incomingBatch, post *wire.BatchedPost) (mayRun bool) {
 	p.expect(b, post)
 	isDue := p.b.retries.find(p.retryKey(b, post)).isDue() && p.b.retries.find(p.restKey()).isDue()
@@ -253,7 +253,7 @@ func (p *postReceiver) runHandler(post Post) error {
 }
 
 // record stores a post's outcome in the list of senders, in the same checkpoint as the handler's changes, and puts it into the batch's
-// answer. It clears the post's retry pause, and marks the room as wanted unless the post was refused.
+// answer. It clears the post's retry pause. Unless the post was refused, it also keeps the room from being released as unwanted.
 func (p *postReceiver) record(b *incomingBatch, post *wire.BatchedPost, outcome wire.PostOutcome, detail string) {
 	p.senders.Record(b.Sender, post, outcome, time.Now())
 	p.b.retries.forget(p.retryKey(b, post))

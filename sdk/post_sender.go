@@ -111,7 +111,7 @@ func (s *postSender) recordCommit(stored store.Outbox) {
 	s.scheduleUpdate()
 }
 
-// unsaved reports whether the room has made a post that the store lacks. Any goroutine may call it.
+// unsaved reports whether the room has made a post that is not committed yet. Any goroutine may call it.
 func (s *postSender) unsaved() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -324,7 +324,7 @@ func (s *postSender) schedule() {
 	}
 }
 
-// freeze rejects further posts, stops the timer and marks a changed outbox for the room's last commit, so that this has all unsent posts.
+// freeze rejects further posts, stops the timer, and makes sure that the room's last commit stores all unsent posts.
 // A failure that the room has not been told of stays in the outbox, and the next backend finds it again.
 func (s *postSender) freeze() {
 	s.mu.Lock()
@@ -398,8 +398,8 @@ func (s *postSender) nextTry(now time.Time, at func(*postQueue) time.Time) time.
 	return next
 }
 
-// restUntil returns when the cluster must load the released room for its posts: never if it has none, as a retry at a later time if all its
-// queues are failing, and otherwise now.
+// restUntil returns when the cluster must load the released room for its posts. The result is zero (never) without committed posts. If all
+// queues are failing, its field retry has the time of the next try. Otherwise its field due is now.
 func (s *postSender) restUntil() rest {
 	if len(s.committed.Posts) == 0 {
 		return rest{}

@@ -20,9 +20,9 @@ type backendRegion struct {
 	source    *tunnel.Attachment // nil once it has ended
 }
 
-// apply makes a registration at the node remote either adopt that node's region or state the backend's present one. Unless the region is
-// configured, the backend adopts that of its first node, and of a later one that is not clearly farther away. roundTrip is the distance to
-// remote, or 0 if it is unknown. In that case, only a backend without a region adopts again, and only from the same node as before.
+// apply sets the fields of reg, so that it either asks to adopt the region of the node remote, or states the backend's present one. Unless
+// the region is configured, the backend adopts that of its first node, and of a later one that is not clearly farther away. roundTrip is
+// the distance to remote. If it is 0 (unknown), only a backend without a region adopts again, and only from the same node as before.
 func (r *backendRegion) apply(reg *tunnel.Registration, remote netip.AddrPort, roundTrip time.Duration) {
 	switch {
 	case r.configured:
@@ -52,7 +52,7 @@ func (r *backendRegion) release(a *tunnel.Attachment) {
 	}
 }
 
-// distance returns the round trip to the node whose region the backend has adopted, or 0.
+// distance returns the shortest round trip to the node whose region the backend has adopted, or 0 if none is measured.
 func (r *backendRegion) distance() time.Duration {
 	if r.source != nil {
 		return r.source.LeastRTT()

@@ -64,7 +64,7 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 }
 
 // run takes the room's copy through Load, a second's worth of ticks of each game loop (1 to 60), Save and Gone, and stops its workers. It
-// returns the outcome, and the first failed handler or 0.
+// returns the outcome of the check, and the first handler that has failed, which is 0 if none has.
 func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
 	x.await(x.load)
 

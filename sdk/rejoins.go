@@ -88,7 +88,7 @@ func (j *rejoins) finish() (due bool) {
 func (j *rejoins) stop() { stopTimer(j.timer) }
 
 // connected returns the sorted list of players for a checkpoint: the connected ones, and those who are still expected. A room that is gone
-// keeps its last list. The list is nil without Handlers.Rejoined, and while the room waits for unknown players.
+// returns last. The list is nil without Handlers.Rejoined, and while the room waits without a stored list of its earlier players.
 func (j *rejoins) connected(last []store.Player, copySessions func() map[clientKey]*Session) []store.Player {
 	if !j.enabled || j.missing == nil && !j.done {
 		return nil

@@ -114,8 +114,8 @@ func (m *reminder) refused(reason string) {
 	}
 }
 
-// await asks for a reminder, and blocks until the node has pinned or refused it. It returns ErrGone if the room leaves first. It takes
-// m.mu.
+// await asks for a reminder, blocks until the node has pinned or refused it, and returns nil in both cases. It returns ErrGone if the room
+// leaves first. It takes m.mu.
 func (m *reminder) await() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -155,13 +155,13 @@ func (m *reminder) resume() {
 	}
 }
 
-// rest says when the cluster must load a released room, in Unix milliseconds. 0 stands for never.
+// rest has the two times at which the cluster must load a released room: for new work and for a retry. They are Unix ms, or 0 for never.
 type rest struct {
 	due   int64 // for work that has not failed
 	retry int64 // for work that has failed. The cluster may load the room later, and loads it earlier after a deploy
 }
 
-// earlier returns the earlier of two times of a rest, where 0 stands for never.
+// earlier returns the earlier of two Unix times, where 0 stands for never.
 func earlier(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return max(a, b)

@@ -13,8 +13,8 @@ import (
 
 // This file replaces a tunnel that still works, so that its rooms need not move.
 
-// awaitReplacement runs while the tunnel old works. At each GoAway on old, it tries to register a new tunnel at each address once, and in
-// between it looks for a nearer node. The rooms keep running on old in the meantime. It returns the first new tunnel after closing old, or
+// awaitReplacement runs while the tunnel old works. At each GoAway from old's node, it tries to register a new tunnel at each address once,
+// and in between it looks for a nearer node. The rooms keep running on old meanwhile. It returns the first new tunnel after closing old, or
 // nil if old has ended without a replacement. It also closes old and returns nil after a failed registration that may have had an effect.
 func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry *dialSchedule) *registered {
 	logged := loglimit.Limiter{Interval: failureLogInterval}
@@ -56,8 +56,8 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 	}
 }
 
-// tryNearer runs one round of the seeker's probes, and registers at the nearer node that it finds, if any. It returns the new tunnel, or
-// logs a failure. Unless keepOld is true, the old tunnel must end, as also after a failed registration that may have had an effect.
+// tryNearer runs one round of the seeker's probes, and registers at the nearer node that it finds. next is nil if it finds none or fails.
+// keepOld is false if the caller must close old: after a success, and after a failed registration that may have had an effect.
 func (c *connector) tryNearer(ctx context.Context, old *attachment, s *seeker, retry *dialSchedule) (next *registered, keepOld bool) {
 	node, found := s.round(ctx)
 	if !found {
@@ -123,7 +123,7 @@ func (c *connector) tryReplacement(
 	return nil, true, err
 }
 
-// hadNoEffect reports whether a node has refused a registration because it is draining or full.
+// hadNoEffect reports whether err is the refusal of a registration by a draining or full node, which leaves the old tunnel valid.
 func hadNoEffect(err error) bool {
 	refusal, ok := errors.AsType[*tunnel.CodeError](err)
 	return ok && refusal.Code == wire.CodeRestart

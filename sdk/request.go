@@ -116,7 +116,7 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	return q
 }
 
-// roomName returns the name by which the caller has asked for the room, or "".
+// roomName returns the name by which the caller has asked for the room, or "" if the caller has used the room's ID.
 func (q *request) roomName() string { return nameOf(q.room.id, string(q.join.Room)) }
 
 func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag != 0 }
@@ -179,9 +179,9 @@ func (q *request) refuseUnclaimed() {
 
 const handlerFailed = "the room's handler has failed"
 
-// handleOnce calls Handlers.Request, or replays the response to an earlier request with the same Idempotency-Key. Depending on the
-// response, it marks the room as wanted, and stores the key or forces a commit. It returns false after a panic unless Handlers.Error lets
-// the room go on.
+// handleOnce calls Handlers.Request, or replays the response to an earlier request with the same Idempotency-Key. Except after certain
+// refusals, it marks the room as wanted and stores the request's key. A successful request without a key forces a commit, unless it is a
+// GET or HEAD. It returns false only after a panic, if Handlers.Error does not let the room go on.
 func (q *request) handleOnce() bool {
 	r := q.room
 	w := &q.response
@@ -336,8 +336,8 @@ func (q *request) mayStartDetached() bool {
 	return hasLease && !q.room.inPhase(phaseGone)
 }
 
-// awaitCommit waits until the store has whatever a detached handler may have changed. It returns false if that commit is not confirmed,
-// and true at once for a GET or HEAD, without a store, or if nothing is unsaved.
+// awaitCommit waits until the store has whatever a detached handler may have changed, and returns true. It returns false if the commit
+// fails or the request ends first. It returns true at once for a GET or HEAD, without a store, or if nothing is unsaved.
 func (q *request) awaitCommit() bool {
 	r := q.room
 	if r.stored == nil || q.readOnly {

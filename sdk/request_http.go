@@ -59,7 +59,7 @@ func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *h
 	return req.WithContext(context.WithValue(ctx, requestHeadKey{}, head))
 }
 
-// requestContext is a request in the role of the context.Context of its http.Request.
+// requestContext is a conversion of request that implements context.Context, so that a request is the context of its own http.Request.
 type requestContext request
 
 // placeholderServer is an empty http.Server for each request's context. It makes httputil.ReverseProxy abort a response that its server

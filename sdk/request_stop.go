@@ -50,8 +50,8 @@ func (att *attachment) isStopping() bool {
 }
 
 // interrupt ends those of a room's begun requests that need no time to finish: a GET or HEAD that has sent nothing, which the node repeats,
-// and an event stream, which the client reopens. If all is set, no request gets time. Unless cut is set, they only count as ended, and last
-// as long as their tunnel. Once no request needs time, interrupt refuses those that have not begun, and returns true.
+// and an event stream, which the client reopens. If all is true, that applies to every begun request. If cut is false, interrupt leaves
+// them open until their tunnel ends. It reports whether no request needs more time, and only then refuses those that have not begun.
 func (rs *roomRequests) interrupt(all, cut bool) (done bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -99,7 +99,7 @@ func (rs *roomRequests) delaysClients(sessions *roomSessions) bool {
 }
 
 // finishRequests waits until the requests of the rooms have finished, and interrupts at once those that need no time. After the timeout,
-// it interrupts the rest. It modifies the slice.
+// it interrupts the rest. It passes cut on to interrupt, and overwrites the slice rooms.
 func finishRequests(rooms []*roomRequests, timeout time.Duration, cut bool) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(finishPoll) {
 		late := time.Now().After(deadline)

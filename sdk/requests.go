@@ -115,7 +115,7 @@ func (q *request) receiveBody(message []byte) {
 }
 
 // queue passes the request to the room's worker at its first message, or refuses it if the room cannot take it. It reports whether the
-// request has begun to wait with body, and so keeps that body's flow control credit.
+// request has taken a copy of body. If so, the request returns that body's flow control credit later, and otherwise the caller must.
 func (q *request) queue(body []byte) bool {
 	isWaiting := q.requests.startWaiting(q, body)
 	if !isWaiting {

@@ -10,7 +10,7 @@ import (
 // This file keeps a backend's messages until their clients have received them, and resends them after a broken connection.
 
 const (
-	// maxKeep is the upper bound for BackendConfig.Keep. The tunnel queues a whole resend at once.
+	// maxKeep is the upper bound for BackendConfig.Keep, in bytes. It is needed because the tunnel queues a whole resend at once.
 	maxKeep = 32 << 20
 	// maxChannels limits the channels of one session, because each gets a copy of every message.
 	maxChannels = 4

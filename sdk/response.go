@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxBufferedResponse limits what Handlers.Request can write. A detached handler has no limit.
+// maxBufferedResponse limits the body that Handlers.Request can write, in bytes. A detached handler has no limit.
 const maxBufferedResponse = 64 << 20
 
 var errResponseTooBig = errors.New("the response exceeds 64 MiB; use sdk.Detach to stream it")
@@ -219,7 +219,7 @@ func (w *responseWriter) completeHead() {
 const (
 	// responseHeadSize is the size of an encoded wire.ResponseHead without headers.
 	responseHeadSize = 5
-	// minResponseHead is the size that a response's head may always have, so that the head of any error of this package fits.
+	// minResponseHead is the lowest limit for the size of a response's head, in bytes, so that the head of any error of this package fits.
 	minResponseHead = 256
 )
 

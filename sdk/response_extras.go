@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxBufferedInterim limits the interim responses of Handlers.Request, which wait for the commit. Further ones are dropped.
+// maxBufferedInterim is how many interim (1xx) responses of Handlers.Request may wait for the commit. Further ones are dropped.
 const maxBufferedInterim = 8
 
 // responseExtras holds the interim responses and the trailers of a response. The zero value drops them, as a request without
@@ -54,8 +54,8 @@ func (e *responseExtras) announce(header http.Header, lines *headerLines) {
 	}
 }
 
-// reserveTrailers reports whether a response's head needs the flag wire.ResponseTrailers: its body has an unknown length, or it has or
-// announces trailers, and the request allows them. If not, later trailers are dropped.
+// reserveTrailers reports whether a response's head needs the flag wire.ResponseTrailers. It does if the request allows trailers, and the
+// response has some, announces some, or has a body of unknown length. After a result of false, later trailers are dropped.
 func (e *responseExtras) reserveTrailers(hasUnknownLength bool) bool {
 	if !hasUnknownLength && len(e.announced) == 0 && len(e.trailers) == 0 {
 		e.limit = 0

@@ -16,7 +16,7 @@ import (
 const (
 	// The pause before a failed handler runs again doubles between these limits.
 	firstRetryPause, maxRetryPause = 2 * time.Second, 5 * time.Minute
-	// retryTime is how long a failing handler is tried.
+	// retryTime is how long a failing handler is retried before its alarm or post is given up.
 	retryTime = 24 * time.Hour
 	// retryMemory is how long after the end of its pause a failure is forgotten.
 	retryMemory = time.Hour

@@ -24,7 +24,7 @@ type Room struct {
 	sessions      roomSessions
 	confirmations confirmations
 
-	// These parts say what guards their fields.
+	// The type of each of these parts documents which lock or goroutine guards its fields.
 	worker   worker
 	requests roomRequests
 	expiry   expiry
@@ -86,8 +86,8 @@ func newRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 func (r *Room) ID() wire.RoomID { return r.id }
 
 // Name returns the name that clients use for the room, such as "Café №7". A stored room keeps its name. If no client has
-// used a name, Name returns the ID as a string. The name of a room with a kind never changes, so a kind can admit users by it. The
-// other handlers must also check [Session.JoinedByID].
+// used a name, Name returns the ID as a string. The name of a room with a kind never changes, so a kind can admit users by it. Handlers
+// outside Handlers.Kinds must also check [Session.JoinedByID].
 func (r *Room) Name() string { return cmp.Or(r.name.get(), r.id.String()) }
 
 // Epoch returns the number of this assignment of the room. A later backend of the room has a higher epoch, so a database can use
@@ -217,7 +217,7 @@ func (r *Room) SendUser(user string, data []byte) error {
 	return err
 }
 
-// Flush writes all messages sent so far, without waiting for the handler to return.
+// Flush writes all messages sent so far to the node at once, without waiting for the running handler to return.
 func (r *Room) Flush() {
 	r.mu.Lock()
 	att := r.att

@@ -11,7 +11,7 @@ import (
 )
 
 // roomEnv is what the parts of one room share: its identity, lock, lifecycle, commits and tunnel. Room embeds it, and the parts embed a
-// pointer to it, so an idle room keeps one copy. It has no reference to the Room, so a part asks its room to call a handler.
+// pointer to it, so an idle room keeps one copy. It has no reference to the Room: a part that runs handlers has an interface for that.
 type roomEnv struct {
 	// These never change.
 	b       *Backend
@@ -27,7 +27,7 @@ type roomEnv struct {
 
 	excuse excuse // excuse says what guards its fields
 
-	// mu guards this group, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of
+	// mu guards att, uplinkAtt and up, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of
 	// roomTable and stalls.
 	mu        sync.Mutex
 	att       *attachment   // nil while the tunnel is down, and once the room is gone
@@ -126,5 +126,5 @@ func (env *roomEnv) regainLease() {
 	env.b.lease.Wait(env.life.ctx.Done())
 }
 
-// beginStall records that the room stands still, until end is called. The caller must not hold env.mu.
+// beginStall records that the room stands still for the given cause, until the returned end is called. The caller must not hold env.mu.
 func (env *roomEnv) beginStall(cause *stallCause) (end func()) { return env.b.stalls.begin(env, cause) }

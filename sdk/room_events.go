@@ -176,8 +176,8 @@ func (r *Room) callSave() (content []byte, err error) {
 	return content, err
 }
 
-// reportUnsavable tells the node that Handlers.Save is the cause of the room's end, and keeps the failure for the reloaded room's search.
-// It is called when the room has been abandoned because it cannot be saved.
+// reportUnsavable tells the node that Handlers.Save is the cause of the room's end. It keeps the failure, so that the reloaded room can
+// search for the change that makes Save fail. It is called when the room has been abandoned because it cannot be saved.
 func (r *Room) reportUnsavable() {
 	r.trace.reportFailure(wire.HandlerSave)
 	r.unsavable.gaveUp()

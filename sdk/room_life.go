@@ -107,7 +107,8 @@ func (r *Room) saveForMove() (err error) {
 // is called once the node confirms the release. When a client connects again, any of the app's backends may load the room.
 //
 // With BackendConfig.Store, the backend saves the room before it notifies the node. Responses that have begun get up to
-// 3 seconds to finish. The room's alarm stays set, and loads the room again. So do its unsent posts.
+// BackendConfig.FinishWithin to finish, but at most 3 more seconds once a session or a new request waits for the room. The room's alarm
+// stays set. The room is loaded again for that alarm, and for any unsent posts.
 //
 // Release returns [ErrDetached] while the tunnel is down. It returns [ErrGone] if the room is still loading or has already
 // left.

@@ -66,10 +66,10 @@ func (n *roomName) settle(name string) {
 	n.settled = true
 }
 
-// takeName gives a nameless room the name that a caller has used, if that name selects the room's kind. If it selects another kind, a room
-// of which the store has nothing is released to load again under the name, and the caller waits for that load. For a stored room, takeName
-// returns false, and the caller must be refused with errUnclaimed. It runs on the room's worker before each caller's handler. If the room
-// has begun to leave meanwhile, the caller waits for the room's next load.
+// takeName runs on the room's worker before each caller's handler. It gives a nameless room the name that the caller has used, if that name
+// selects the room's kind. If it selects another kind, a room of which the store has nothing is released to load again under the name.
+// For a stored room, takeName returns false instead, and the caller must be refused with errUnclaimed. In all other cases it returns true,
+// and the caller of a room that is leaving then waits for its next load.
 func (r *Room) takeName(name string) (mayEnter bool) {
 	if name == "" || r.name.get() != "" || !r.inPhase(phaseActive) {
 		return true

@@ -115,7 +115,7 @@ func (r *Room) refuse(att *attachment, err error) {
 	r.evict()
 }
 
-// releaseUnloaded releases a room for which no handler has run. It first accepts the room, because the node would repeat an unanswered
+// releaseUnloaded releases a room for which no handler has run. It first sends the node Accept, because the node would repeat an unanswered
 // wake, or wait for the end of a move. A deleted room is woken only for its unsent posts, so those are sent before the release.
 func (r *Room) releaseUnloaded(att *attachment) {
 	r.withUplink(att, func(up tunnel.Uplink) {
@@ -301,7 +301,7 @@ func (r *Room) commitFirst(loading bool) error {
 	return r.stored.Save()
 }
 
-// failStart logs an error of the store, and returns the error for the room's clients.
+// failStart logs an error of the store, and returns a CloseError without its details, which tells the room's clients to try again.
 func (r *Room) failStart(err error) error {
 	r.logger().Error("cannot start a stored room", "err", err)
 	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}

@@ -23,8 +23,8 @@ const (
 // warnSecretWasCleaned logs that white space or the like in a secret is ignored. It does so once, because a server issues many tokens.
 var warnSecretWasCleaned = sync.OnceFunc(func() { slog.Warn(secretWasCleaned) })
 
-// attachedReadings maps a configured secret to the reading with which a backend of this process last attached. IssueToken contacts no node,
-// so it uses this map to sign for that backend's app.
+// attachedReadings maps a configured secret to its variant (see secretReadings) with which a backend of this process last attached.
+// IssueToken contacts no node, so it uses this map to sign for that backend's app.
 var attachedReadings sync.Map
 
 // cleanText decodes and trims a secret's text as the command line does for a file. It returns undecodable text unchanged.

@@ -102,9 +102,9 @@ func (s *seeker) round(ctx context.Context) (node probed, found bool) {
 	return s.find(ctx, addrs, limit)
 }
 
-// candidates returns the other configured and learned nodes, and the current round trip as the limit that they must beat. If the current
-// node is nearer than the one whose region the backend has, it returns only that node, with the other's round trip. Otherwise limit is 0 if
-// the node is near enough or StayAtNode is set.
+// candidates returns the other configured and learned nodes, and the current round trip as the limit that they must beat. It returns nil
+// and 0 if the current node is near enough or StayAtNode is set. One case takes precedence: if the current node is nearer than the one
+// whose region the backend has adopted, it returns only the current node, with the round trip of the farther one as the limit.
 func (s *seeker) candidates() (addrs []nodeAddr, limit time.Duration) {
 	own := s.old.tun.LeastRTT()
 	if nearer.Nearer(own, s.region.distance()) { // only another registration gives the backend this node's region
@@ -169,7 +169,7 @@ func (s *seeker) find(ctx context.Context, addrs []nodeAddr, limit time.Duration
 	return node, true
 }
 
-// untilDisturbed returns a context that ends with the tunnel or at a GoAway, so that probes never delay a failover.
+// untilDisturbed returns a context that ends with the tunnel or when its node sends GoAway, so that probes never delay a failover.
 func (s *seeker) untilDisturbed(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup

@@ -111,7 +111,7 @@ func (s *Session) handleOpen(e *event) {
 	}
 }
 
-// roomName returns the name by which the client has asked for the room, or "".
+// roomName returns the name by which the client has asked for the room, or "" if the client has used the room's ID.
 func (s *Session) roomName() string {
 	s.room.mu.Lock()
 	defer s.room.mu.Unlock()
@@ -299,8 +299,8 @@ func (s *Session) withhold(e *event, payload []byte) {
 	}
 }
 
-// handleWithheld passes the messages that arrived after StopMessages to Handlers.Message after all, if the closing event end means that
-// the client has left for good and concerns its current channel. Nobody would resend them.
+// handleWithheld passes the messages that arrived after StopMessages to Handlers.Message after all, because nobody would resend them. It
+// does so only if the event end closes the session's current channel, and the client will not resume.
 func (s *Session) handleWithheld(end *event) {
 	if len(s.withheld) == 0 || end.mayResume {
 		return

@@ -157,8 +157,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	s.channels = append(s.channels, o.Channel)
 	s.binds++
 
-	// Make the new channel the session's current one. A late Open frame from the client's previous node does that only if all other
-	// channels have closed.
+	// Make the new channel the session's current one. If its Open frame is a late one from the client's previous node, do so only if all
+	// other channels have closed.
 	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
 		s.att = att
 		s.conn = o.Conn

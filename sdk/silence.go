@@ -30,7 +30,7 @@ const (
 type silenceWatch struct {
 	// ping sends a heartbeat. It returns the extra time that the answer may need.
 	ping func() time.Duration
-	// onSilent is called at most once. If it is nil, the watch only sends the regular heartbeats.
+	// onSilent is called at most once, when the node is found silent. If it is nil, the watch only sends the regular heartbeats.
 	onSilent func()
 
 	used    atomic.Bool // a message of a busy client has passed since the last tick
@@ -58,8 +58,8 @@ func (w *silenceWatch) read(t dial.Transport, b []byte) ([]byte, error) {
 	return b, err
 }
 
-// use records that the client is about to send a message or has received one, and starts the watch for a silent node, except for the reply
-// to a lone message. It reports whether the message is lone: sent after a quiet time.
+// use records that the client is about to send a message or has received one, and starts the watch for a silent node. It reports whether
+// the message is lone, which means that the client sends it after 5 seconds without messages. The reply to a lone message starts no watch.
 func (w *silenceWatch) use(sending bool) (lone bool) {
 	if w.used.Load() {
 		return false

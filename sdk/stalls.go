@@ -174,7 +174,7 @@ func (s *stalls) report(r *roomEnv, st *stall) {
 const (
 	// stallLogInterval is the least time between two lines of the log for one cause.
 	stallLogInterval = 5 * time.Second
-	// maxLoggedRooms is how many rooms one line names.
+	// maxLoggedRooms is the most rooms that one log line about a stall names.
 	maxLoggedRooms = 10
 )
 

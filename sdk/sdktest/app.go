@@ -30,11 +30,11 @@ const defaultTimeout = 3 * time.Second
 
 // Config describes a test for [StartWith]: the backend's handlers and options, the timeout of each wait, and how failures and ticks work.
 type Config struct {
-	// Handlers returns the handlers of each backend, and is called again after each crash. Its argument leads [sdk.FetchRoom] to the
-	// test's other rooms. [sdk.Room.Fetch] does not need it.
+	// Handlers returns the handlers of each backend, and is called again after each crash. Pass its argument to [sdk.FetchRoom] to reach
+	// the test's other rooms. [sdk.Room.Fetch] does not need it.
 	Handlers func(access sdk.FetchConfig) sdk.Handlers
-	// Backend has options such as SaveEvery. The test replaces those that lead to a node. If the handlers have Save, the default Store
-	// is in memory.
+	// Backend has options such as SaveEvery. The kit overwrites Secret, Addrs, FixedAddrs, Plain, Grace and StayAtNode. If the handlers
+	// have Save, the default Store is in memory.
 	Backend sdk.BackendConfig
 	// Timeout is the time after which each wait fails. The default is 3 seconds.
 	Timeout time.Duration

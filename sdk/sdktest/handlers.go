@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// observedHandlers wraps the user's handlers, so that they tell the test what has run, and do not run after the backend's crash. Some
-// handlers need no wrapper, because a crashed backend has no lease, so the SDK does not start them.
+// observedHandlers returns the user's handlers, wrapped so that they tell the test what has run, and do not run after the backend's crash.
+// Some handlers need no wrapper, because a crashed backend has no lease, so the SDK does not start them.
 func (b *backend) observedHandlers() sdk.Handlers {
 	h := b.handlers
 	h.Kinds = nil

@@ -43,7 +43,7 @@ func newJournal(t testing.TB, timeout time.Duration, allowFailures bool) *journa
 	return j
 }
 
-// update calls change with the journal's lock held, and then makes all waits check their conditions again.
+// update calls change with the journal's lock held, and then wakes all calls of wait, which check their conditions again.
 func (j *journal) update(change func()) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -41,7 +41,7 @@ func (m *markers) decode(message []byte) (number uint32, isMarker bool) {
 	return binary.BigEndian.Uint32(message[markerPrefixSize:]), true
 }
 
-// sendTo sends the latest marker to a session. It does nothing before the first marker, or if the session's user is no Player's.
+// sendTo sends the latest marker to a session. It does nothing before the first marker, or if no Player of the test has the session's user.
 func (m *markers) sendTo(s *sdk.Session) {
 	_, isPlayer := m.users.Load(s.User())
 	if isPlayer && m.latest.Load() > 0 {

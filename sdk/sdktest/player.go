@@ -206,7 +206,7 @@ func (p *Player) settle(action string) {
 	p.journal.until(fmt.Sprintf("%q to %s", p.User, action), func() bool { return p.app.isSettled(p.User) })
 }
 
-// require ends the test unless the player has one of the statuses.
+// require ends the test unless the player's status is one of wanted. It always does so for a closed player.
 func (p *Player) require(action string, wanted ...status) {
 	p.app.t.Helper()
 	var is status
