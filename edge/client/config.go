@@ -149,7 +149,8 @@ func Default() Config {
 	}
 }
 
-// Validate returns an error if a required time or MaxHalfOpen is not positive, or if a limit on connections, requests or rates is negative.
+// Validate returns an error if a required time or MaxHalfOpen is not positive. It also rejects a negative limit on the connections per
+// address or app, on the requests per room, or on the rates.
 func (c *Config) Validate() error {
 	switch {
 	case min(c.Ping, c.WriteTimeout, c.MaxDelay, c.Linger, c.FirstWait, c.RequestTimeout) <= 0 || c.MaxHalfOpen <= 0:
