@@ -25,7 +25,7 @@ export declare class SecretSearch {
     /** @param {string} text @param {boolean} [exact] */
     constructor(text: string, exact?: boolean);
     get current(): string;
-    /** Whether the node should accept the current reading only for an app that exists. */
+    /** Whether the node must not create an app for the current reading. That is so while further readings are left to try. */
     get existingApp(): boolean;
     /** Moves to the next reading after a rejection, and reports whether there is one. */
     advance(): boolean;

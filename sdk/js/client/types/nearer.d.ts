@@ -13,8 +13,9 @@ export type Gauge = {
     wasDown?: boolean;
 };
 /**
- * Returns one session's search for a nearer node. The search probes the other nodes in rounds, and calls `move` once the nearest has been
- * ready for enough rounds in a row, which double after a move that failed or did not last. It ends if the node is near, or time is up.
+ * Returns a function with which one session searches for a nearer node. It probes the other nodes in rounds, and calls `move` once the
+ * nearest has been ready for enough rounds in a row. Their number doubles after a move that failed or did not last. The search ends when
+ * the connection closes, its round trip is below NEAR, or after SEARCH, or LONG_SEARCH if the client has had a nearer node.
  * @param {(string | string[]) & { nearest?: unknown }} nodes a list from `auto` has `nearest`, and grows later
  * @param {(node: string) => Promise<void>} move tries to replace the current connection
  * @returns {(connection: Connection, own: string) => Promise<void>} looks for a nearer node than `own` while the connection lasts

@@ -21,9 +21,9 @@ export type Saved = {
  */
 export declare const userOf: (token: string) => string;
 /**
- * Returns the remembered user's token, and saves any new one. It renews the token once per page, because the cluster may have stopped
- * accepting it, after half its lifetime, and for a new nickname. It creates a user if none is saved, or the node refuses the renewal for
- * good. After a temporary failure it returns the saved token, and throws if that has expired or was rejected.
+ * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
+ * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or the node refuses the renewal
+ * for good. After a temporary failure it returns the saved token, but throws if that token has expired or was rejected.
  * @param {App & Guest} options
  * @param {string} [old] a token that must be replaced @param {boolean} [rejected] whether a node has rejected it
  * @returns {Promise<string>}

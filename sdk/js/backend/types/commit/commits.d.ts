@@ -69,9 +69,9 @@ export declare class Committer {
     /** Commits the room, and retries every second after a failure. It resolves once that succeeds, or the room is abandoned or gone. */
     saveWithRetries(): Promise<void>;
     /**
-     * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it tries once to
-     * commit the last checkpoint. If the room has been opened several times without a commit, it then waits with a backoff of up to
-     * MAX_RELEASE_DELAY_MS, unless the room is gone or the backend is stopping.
+     * Commits a room that is being released, with retries, and marks its stored state as closed. For an abandoned room, it instead tries once
+     * to commit the last checkpoint. If that abandoned room has been opened several times without a commit, it then waits with a backoff of
+     * up to MAX_RELEASE_DELAY_MS, unless the room is gone or the backend is stopping.
      */
     saveForRelease(): Promise<void>;
     /**
@@ -86,8 +86,8 @@ export declare class Committer {
      */
     delete(): Promise<void>;
     /**
-     * Lets a deleted room send its posts, and tries once to remove them from its tombstone. If they stay there, the reminder loads the room
-     * again.
+     * Waits while a deleted room sends its posts, and then tries once to rewrite its tombstone without them. If that fails, it only logs a
+     * warning, and the room's reminder makes the cluster load the room again.
      */
     sendLastPosts(): Promise<void>;
 }

@@ -27,8 +27,8 @@ export declare class StoreIdentity {
 }
 /**
  * Returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the room is
- * missing or damaged. A single state does not count, because a commit leaves one in the empty directory below a mount that has just
- * been lost.
+ * missing or damaged, and also if that epoch has only one state record and no seal. A commit leaves just such a record in the empty
+ * directory below a mount that has just been lost.
  * @param {CheckedBucket} bucket @param {string} id
  * @param {boolean} countsDeleted whether a deleted room counts too. Set it only for a room without a row in the cluster's table,
  *   because the deletion of a room that still has a row may have failed below a lost mount

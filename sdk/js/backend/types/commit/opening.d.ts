@@ -6,14 +6,14 @@ import type { Bucket } from "../store/store.js";
  */
 export declare class OpeningBucket implements Bucket {
     #private;
-    /** Checks the store's ID concurrently with each listing. */
+    /** An optional function that checks the store's ID. `list` calls it concurrently with each listing. */
     confirm: (() => Promise<void>) | undefined;
     create: (folder: string, name: string, data: Buffer) => Promise<boolean>;
     read: (folder: string, name: string) => Promise<Buffer | undefined>;
     delete: (folder: string, name: string) => Promise<void>;
     /**
-     * Makes the next `list` return the last listing, or at first an empty one. The first listing of `openStore` may be of any age, because
-     * an opener can pause after it.
+     * If true, the next `list` returns the previous listing, or an empty one if there was none, without asking the store. That is safe for
+     * the first listing of `openStore`, which may be of any age anyway, because a backend can pause after it.
      */
     repeatsListing: boolean;
     /** @param {Bucket} bucket one that has passed `checkStore` @param {() => Promise<void>} [confirm] */

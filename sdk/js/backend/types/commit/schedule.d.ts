@@ -7,7 +7,7 @@ export declare class CommitSchedule {
     urgent: boolean;
     /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
     retryAt: number | undefined;
-    /** When the room must pause unless a commit succeeds: `pauseAfter` after the first start since the last success, or else Infinity. */
+    /** When the room must pause: `pauseAfter` after the start of the first commit since the last success, or Infinity if none has started. */
     pauseAt: number;
     /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
     constructor({ saveEvery, pauseAfter }: {
@@ -15,9 +15,12 @@ export declare class CommitSchedule {
         pauseAfter?: number;
     });
     /**
-     * Returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides: the retry time after
-     * a failure, now if it is urgent, `saveEvery` after the last start unless a client waits, at once for reliable messages or somewhat later
-     * if ticks are late, and otherwise SAVE_INTERVAL_MS after the first call for these changes.
+     * Returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides:
+     * - After a failure, it is the time of the retry.
+     * - An urgent commit is due now.
+     * - If `saveEvery` is set and no client waits, it is `saveEvery` after the last commit's start.
+     * - With unsaved reliable messages, the commit is due at once, or up to MAX_SPACING_MS after the last start if ticks are late.
+     * - Otherwise, it is SAVE_INTERVAL_MS after the first call of `due` for these changes.
      * @param {number} now
      */
     due(now: number): number;
@@ -37,8 +40,8 @@ export declare class CommitSchedule {
      */
     left(client: string): void;
     /**
-     * Reports whether one more message would take a client's uncommitted bytes beyond its transport's limit, so that a reply could make the
-     * client send more than it can keep. A single message always fits.
+     * Reports whether one more message would take a client's uncommitted bytes beyond MAX_LEAD, or MAX_LEAD_OVER_UDP over UDP, so that the
+     * client's send buffer could overflow. It is false for a client without uncommitted messages, whatever the size.
      * @param {string} client @param {number} size @param {string} transport
      */
     exceedsLead(client: string, size: number, transport: string): boolean;

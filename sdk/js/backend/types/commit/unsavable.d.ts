@@ -42,8 +42,8 @@ export declare class UnsavableSearch {
      */
     checkContent(content: Buffer): Buffer;
     /**
-     * Marks `save` as failed, and returns the messages that may be the cause, as the number of each client's last one. Further failures in a
-     * row keep the numbers of the first.
+     * Marks `save` as failed, and returns the suspect messages, as a map from each client to the number of its last handled message. Further
+     * failures in a row return the map of the first.
      */
     saveFailed(): Candidates;
     /**

@@ -1,4 +1,4 @@
-/** The smallest gain that is worth a move. A backend whose round trip is no longer than this has no reason to probe. */
+/** The smallest gain in round trip that is worth a move to another node. A backend within NEAR_MS of its node need not probe. */
 export declare const NEAR_MS = 10;
 /** The time between two rounds of probes, and the timeout of a probe. */
 export declare const INTERVAL_MS = 2000;
@@ -50,6 +50,10 @@ export declare class Survey {
     roundTrip(address: string): number;
     /** Resets the pauses of the nodes that were not ready, so that they are probed at once. Call it when the cluster's nodes change. */
     changed(): void;
-    /** Returns the nearest ready node, if it is nearer than the current one and has been ready for the time `wait`. @param {number} own @param {number} wait */
+    /**
+     * Returns the address of the nearest ready node, if that is nearer than the current one and has been ready for the time `wait`.
+     * Otherwise it returns undefined.
+     * @param {number} own @param {number} wait
+     */
     choice(own: number, wait: number): string | undefined;
 }

@@ -56,7 +56,7 @@ export declare class NodeDialer {
     attempt(origin: Target, timeout: number, at?: string): Attempt;
     /** Removes the address that has answered a dial from the learned and the avoided addresses. @param {Dialed} dialed */
     forget({ origin, remote }: Dialed): void;
-    /** If a dial has reached a learned address, makes later dials prefer other nodes, until `accepted`. @param {Dialed} [dialed] */
+    /** Makes later dials avoid a connection's node until `accepted` is called, if its address is a learned one. @param {Dialed} [dialed] */
     avoid(dialed?: Dialed): void;
     /** Cancels the search for a learned node, and clears the avoided nodes. Call it when a node has accepted the backend. */
     accepted(): void;

@@ -38,8 +38,8 @@ export declare const causeOf: (error: Error & {
     code?: unknown;
 }) => string;
 /**
- * Opens the TCP connections of one backend, directly or through the HTTP proxy that the environment names. A signal ends a dial, and later
- * its connection.
+ * Opens the TCP connections of one backend, directly or through the HTTP proxy that the environment names. Each dial takes an AbortSignal,
+ * which cancels the dial or, if that has succeeded, destroys the connection.
  */
 export declare class Outbound {
     #private;

@@ -6,9 +6,9 @@ export declare class BackendRegion {
     /** The shortest measured round trip to the node whose region the backend has adopted, or 0 if there is no such node. */
     get distance(): number;
     /**
-     * Returns the configured or adopted region to send when registering at a node, or undefined if the backend takes that node's region.
-     * Without a configured region, it does so at its first node, at a node that is not clearly farther than the one whose region it has
-     * adopted, and, if the round trip is unknown, at that same node while the region is empty.
+     * Returns the configured or adopted region to send when registering at a node, or undefined to make the backend adopt that node's region.
+     * Only a backend without a configured region gets undefined: at its first node, and at a node that is not clearly farther than the one
+     * whose region it has adopted. If the round trip is unknown, only that same node qualifies, and only while the region is empty.
      * @param {string} [remote] @param {number} [roundTrip] if it is known
      */
     nameAt(remote?: string, roundTrip?: number): Buffer | undefined;

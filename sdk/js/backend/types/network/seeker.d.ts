@@ -36,8 +36,8 @@ export declare class Seeker {
      */
     find(signal: AbortSignal): Promise<Probed | undefined>;
     /**
-     * Backs off after the node from `find` has not accepted the backend: it drops all measurements, takes the backoff's next wait before a
-     * move, and logs a warning.
+     * Backs off after the node that `find` has returned has not accepted the backend. It drops all measurements, asks the backoff anew how
+     * long a nearer node must have been ready before a move, and logs a warning.
      * @param {string} address @param {Error} error
      */
     failed(address: string, error: Error): void;

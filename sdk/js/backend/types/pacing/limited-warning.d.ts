@@ -4,8 +4,8 @@ export declare class LimitedWarning {
     /** @param {number} intervalMs @param {number} [maxKeys] how many different keys may have a line in one interval */
     constructor(intervalMs: number, maxKeys?: number);
     /**
-     * Calls `print` with the number of lines dropped since the last call. If the key has had a line within the interval, or too many keys
-     * have, it only counts the line as dropped.
+     * Calls `print` with the number of lines dropped since the last printed one. If the key has had a line within the interval, or `maxKeys`
+     * keys have, it does not call `print`, and counts the line as dropped.
      * @param {(skipped: number) => void} print
      */
     write(print: (skipped: number) => void, key?: string): void;

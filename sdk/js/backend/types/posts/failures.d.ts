@@ -44,9 +44,9 @@ export declare class PostFailures {
     /** @param {string} [targetID] */
     retryKey(targetID?: string): string;
     /**
-     * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is committed,
-     * and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs them and calls `done` at
-     * once, or keeps them and calls `done(false)` if they may be retried.
+     * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done(true)` once that is
+     * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs and removes them,
+     * and calls `done(true)` at once, or keeps them and calls `done(false)` if they may be retried.
      * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
      */
     report(failures: FailedPost[], stored: StoredRoom, done: Done): void;

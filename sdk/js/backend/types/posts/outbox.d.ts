@@ -22,7 +22,7 @@ export declare class Outbox {
     /**
      * Returns the unsent posts, the room's name and the last counter for a checkpoint, or undefined if the room has never posted. The result
      * stays the same object until the posts change.
-     * @param {string} name the room's, or ""
+     * @param {string} name the room's name, or "". The result has it only while there are unsent posts
      */
     snapshot(name: string): StoredOutbox | undefined;
 }

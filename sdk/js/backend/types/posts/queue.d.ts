@@ -1,6 +1,6 @@
 import type { Post } from "./posts.js";
 export declare const MAX_PAUSE_MS = 30000;
-/** The age from which an open try counts as stuck. A freshly loaded room waits this long for the results of its first tries. */
+/** How long a try may be unanswered before it counts as stuck. An operator's inquiry waits for the results of younger tries. */
 export declare const SLOW_TRY_MS = 1000;
 /** A room's committed posts to one target, with the history of their tries. It has no timers and no I/O. sdk/post_queue.go is its twin. */
 export declare class PostQueue {
@@ -26,7 +26,7 @@ export declare class PostQueue {
      */
     mayBeHandled(post: Post, epoch: bigint): boolean;
     succeeded(): void;
-    /** Starts a new queue as if a try had failed, with the next try due at `until`. @param {number} until @param {string} problem */
+    /** Marks this new queue as if a try had failed, with the next try due at `until`. @param {number} until @param {string} problem */
     wait(until: number, problem: string): void;
     /** @param {string} problem */
     failed(problem: string): void;

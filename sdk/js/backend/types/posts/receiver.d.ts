@@ -41,9 +41,9 @@ export declare class PostReceiver {
      */
     receive(exchange: Exchange, client: Uint8Array, answer: Delivery["answer"]): Promise<void>;
     /**
-     * Answers the waiting batches of a room that does not load from its stored list of senders, after up to BODY_WAIT_MS for their bodies: it
-     * confirms duplicates, and with a final `refusal` refuses the first new post. It does nothing for a refusal that may pass. Only the
-     * target knows which posts it has handled, so a bare refusal would leave their sender in doubt.
+     * Answers the batches that wait for a room which is not loaded, using only the room's stored list of senders. It waits up to BODY_WAIT_MS
+     * for their bodies, confirms duplicates, and with a final `refusal` refuses the first new post. It does nothing for a temporary refusal.
+     * Only the target knows which posts it has handled, so a bare refusal would leave their sender in doubt.
      * @param {CloseError} [refusal] absent for a room that may still load, whose new posts go on waiting
      */
     answerUnloaded(refusal?: CloseError): Promise<void>;

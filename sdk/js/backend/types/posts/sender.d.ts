@@ -36,7 +36,7 @@ export declare class PostSender {
     get senderKind(): string;
     /**
      * The times at which a room that rests now must be loaded again for its posts. `due` is now if some posts have not failed yet. Otherwise
-     * `retry` is the earliest retry of the failed ones. Infinity stands for never, as both are without committed posts.
+     * `retry` is the earliest retry of the failed ones. The other time is Infinity, for never, and so are both without committed posts.
      */
     get rest(): {
         due: number;
@@ -44,7 +44,10 @@ export declare class PostSender {
     };
     /** Whether a batch was sent less than SLOW_TRY_MS ago to a target whose last try has not failed, so its result may be about to arrive. */
     get hasYoungTry(): boolean;
-    /** Returns, for each target whose last try has failed or is slow, its name, the number and counters of its posts, since when, and why. */
+    /**
+     * Describes each target whose last try has failed or is slow: its name, the number of its posts, their first and last counter, the time
+     * of the oldest one, and the cause.
+     */
     describeStuck(): {
         target: string;
         count: number;
@@ -71,7 +74,7 @@ export declare class PostSender {
      * @param {string} target @param {Data} data
      */
     post(target: string, data: Data): void;
-    /** Hurries the room's next commit if the room has unsent posts and is not gone, and reports whether that is so. */
+    /** Hurries the room's next commit and returns true if the room has unsent posts and is not gone. Otherwise it returns false. */
     hurry(): boolean;
     /**
      * Adds the posts committed since the last call to their targets' queues, sends the ready queues, and makes sure that the room has a

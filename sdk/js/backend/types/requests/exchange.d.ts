@@ -53,7 +53,7 @@ export declare class Exchange {
     handle(frame: Required<Frame>): void;
     /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
     get body(): Buffer | undefined;
-    /** Hands the request's body to the caller, and returns its bytes to the tunnel's flow control. */
+    /** Returns the request's body, or an empty buffer if there is none. It drops the body, and frees it in the tunnel's flow control. */
     takeBody(): Buffer;
     /** Stores the response for `send`, or cancels its body if the exchange has ended, and returns the exchange. @param {Reply} reply */
     prepare(reply: Reply): this;
@@ -63,8 +63,8 @@ export declare class Exchange {
      */
     send(): void;
     /**
-     * Ends the exchange: it sends a Close frame after the queued messages, drops the request's body, and calls `ended`. Unless the code is
-     * COMPLETE, it also aborts the signal and cancels the response. Only the first call has an effect.
+     * Ends the exchange: it sends a Close frame after the queued messages, drops the request's body, and calls the callback `ended`. Unless
+     * the code is COMPLETE, it also aborts the signal and cancels the response. Only the first call has an effect.
      * @param {number} code
      */
     close(code: number): void;

@@ -10,7 +10,7 @@ export declare class RequestHead {
     repeated: boolean;
     /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
     wake: boolean;
-    /** Whether the body is a batch of another room's posts. It carries the flag WAKE, so that older SDKs keep it from their handlers. */
+    /** Whether the body is a batch of another room's posts. Such a POST has the flag WAKE, so older SDKs keep it from their handlers. */
     post: boolean;
     /** Whether the client's node supports a response window that grows. */
     extended: boolean;
@@ -30,12 +30,13 @@ export declare class RequestHead {
     /** @param {Buffer} [body] @param {AbortSignal} [signal] @returns {Request} */
     toRequest(body?: Buffer, signal?: AbortSignal): Request;
     /**
-     * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. A Location that is relative, or
-     * names a room or another host, stays unchanged. The path is not parsed with the class URL, which would change its bytes.
+     * Returns a handler's Location with the prefix /room/{room}, because the handler sees its paths without it. The Location stays unchanged
+     * at a room's own host, or if it is relative, or names a room or another host. The class URL is not used on the path, as it would change
+     * its bytes.
      * @param {string} location
      */
     locationInRoom(location: string): string;
-    /** Returns the message that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
+    /** Returns the encoded head of the response 101 that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
     acceptUpgrade(): Buffer;
 }
 /**

@@ -6,12 +6,12 @@ export type Entry = {
 export declare const unixTime: () => number;
 /** @param {Entry} entry */
 export declare const isRecent: ({ time }: Entry) => boolean;
-/** Shares a limit of a room's list of keyed requests, either on entries or on bytes, among the room's callers. */
+/** Sums the costs of a room's keyed requests for each caller, against a limit on entries or on bytes, and chooses which one to evict. */
 export declare class KeyBudget {
     #private;
     /**
-     * Recent entries may exceed `limit` up to `ceiling`, unless `ceiling` is 0. A caller whose share is at most `floor` is singled out for
-     * eviction only while the total exceeds the ceiling.
+     * The total cost may exceed `limit` up to `ceiling` while all entries are recent, unless `ceiling` is 0. A caller's share is the cost of
+     * its entries. One whose share is at most `floor` is singled out for eviction only while the total exceeds the ceiling.
      * @param {{ limit: number, floor: number, ceiling: number }} bounds
      */
     constructor(bounds: {

@@ -53,8 +53,8 @@ export declare class RoomRequests {
     /** Waits at most `ms` until no response awaits a commit and all begun requests, except event streams, have ended. @param {number} ms */
     settle(ms: number): Promise<void>;
     /**
-     * Waits up to `ms` until no response awaits a commit and all begun requests, except event streams, have ended. After each LAST_WAIT_MS,
-     * it gives up if the room has sessions or waiting requests.
+     * Waits up to `ms` until no response awaits a commit and all begun requests, except event streams, have ended. It checks every
+     * LAST_WAIT_MS whether the room has sessions or waiting requests, and stops waiting if so.
      * @param {number} ms
      */
     settleForRelease(ms: number): Promise<void>;

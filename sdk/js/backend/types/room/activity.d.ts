@@ -16,7 +16,11 @@ export declare class TickMeter {
     constructor(interval: number, now: number);
     /** @param {number} start @param {number} end */
     ticked(start: number, end: number): void;
-    /** Returns the tick interval, the number of recent ticks, the time that they span, and their running time, in microseconds. @param {number} now */
+    /**
+     * Returns four numbers: the tick interval, the count of recent ticks, the time that they span, and their running time. The times are in
+     * microseconds.
+     * @param {number} now
+     */
     measure(now: number): number[];
 }
 /** Counts the exceptions after which a room has kept running, and keeps the handler and the time of the last one. */

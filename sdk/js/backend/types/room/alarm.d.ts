@@ -27,7 +27,7 @@ export declare class RoomAlarm {
     schedule(): void;
     /**
      * Starts the alarm of a loaded room, and runs it if it is due. If the alarm has crashed backends, those runs count as failed, and the
-     * room first commits the alarm's delay or end. Only a task of the room may call it.
+     * room first commits a later time for the alarm, or its removal. Only a task of the room may call it.
      */
     start(): Promise<void>;
     /**

@@ -1,14 +1,14 @@
 /** @import { RoomState } from "./room.js" */
 import type { RoomState } from "./room.js";
 /**
- * Releases an empty room. A room that has only refused anonymous callers is released at once. Any other room is released only if the
+ * Releases an empty room. If all its callers were anonymous and were refused, that happens at once. Any other room is released only if the
  * backend has a store: after the option `releaseAfter`, or else after an idle minute if it is new or has had only requests and wakes.
  */
 export declare class Expiry {
     #private;
     /** @param {RoomState} room @param {number} [releaseAfter] */
     constructor(room: RoomState, releaseAfter?: number);
-    /** Whether the room is not in the store yet. Its first commit waits until it has accepted a caller. */
+    /** Whether the backend has a store, but the room is not in it and has accepted no caller yet. Its first commit waits until it has. */
     get isNew(): boolean;
     /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
     get unproven(): boolean;
@@ -34,8 +34,8 @@ export declare class Expiry {
     /** Restarts the room's idle minute. With the option `releaseAfter` it does nothing, because a game loop would keep the room forever. */
     postpone(): void;
     /**
-     * Restarts the idle time after a request or a session has ended, and schedules a check for idleness, at once if the room has had only
-     * refused anonymous callers. For a wake, `used` is false, so the idle time goes on.
+     * Restarts the idle time after a request or a session has ended, and schedules a check for idleness. The check is queued at once if all
+     * callers so far were anonymous and were refused. For a wake, `used` is false, so the idle time goes on.
      */
     check(used?: boolean): void;
 }

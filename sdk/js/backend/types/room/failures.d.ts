@@ -46,7 +46,8 @@ export declare class Failures {
     callWithoutRecovery(handler: "create" | "load" | "save", call: Task): Promise<void>;
     /**
      * Passes an exception to the handler `error`, if there is one, and returns true if that lets the room go on. Otherwise it logs the
-     * exception, abandons the room's state, releases the room and returns false, for a timer's handler not before MIN_ROOM_AGE_MS.
+     * exception, abandons the room's state, releases the room and returns false. After a timer's handler, it delays the release until the
+     * room is MIN_ROOM_AGE_MS old.
      * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
      */
     recover(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;

@@ -20,7 +20,7 @@ export declare class Kinds {
      * @param {Handlers} handlers the argument of `serve`
      */
     constructor(handlers: Handlers);
-    /** Returns the declared kind that a room's name selects, or "". @param {string} roomName */
+    /** Returns a room's name up to any first colon if that is a declared kind, and otherwise "". @param {string} roomName */
     selectedBy(roomName: string): string;
     /** Whether every set of handlers has the handler `save`. */
     get savesRooms(): boolean;

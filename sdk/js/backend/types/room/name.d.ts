@@ -9,7 +9,7 @@ declare class UnclaimedError extends CloseError {
     constructor(code?: number);
 }
 /**
- * Returns what a caller or the store has named, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as a name.
+ * Returns the room name that a caller or the store has given, or "" if that is only the room's ID. Older nodes and SDKs pass the ID as one.
  * @param {string} id @param {string} [text]
  */
 export declare const nameOf: (id: string, text?: string) => string;
@@ -22,7 +22,7 @@ export declare class RoomNaming {
     constructor(room: RoomState, router: Router);
     /** Whether the store has the room's content or unsent posts. Either one fixes the room's name, or its lack of a name. */
     get isStored(): boolean;
-    /** Reports whether a caller's name selects other handlers than those of the running room. @param {string} name */
+    /** Reports whether the room is nameless, and a caller's name selects other handlers than those that it runs with. @param {string} name */
     conflicts(name: string): boolean;
     /** Gives a nameless room this name. The caller has checked that the name selects the room's handlers. @param {string} name */
     take(name: string): void;

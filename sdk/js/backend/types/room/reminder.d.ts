@@ -17,7 +17,7 @@ export declare class Reminder {
     woken: boolean;
     /** @param {RoomState} room @param {Log} log */
     constructor(room: RoomState, log: Log);
-    /** Whether the room has needed a reminder since it was loaded. */
+    /** Whether the backend has asked the node to pin the room's reminder since the room was loaded, whatever the answer was. */
     get asked(): boolean;
     /** Whether the cluster may have a reminder for the room, because a wake has come or the backend has asked for one. */
     get exists(): boolean;

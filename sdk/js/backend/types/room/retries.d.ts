@@ -1,6 +1,6 @@
 /** The pause before a failed handler runs again doubles between these limits. */
 export declare const FIRST_RETRY_MS = 2000, MAX_RETRY_MS = 300000;
-/** How long a failing handler is tried. */
+/** The total time for which a failing alarm or post is retried before it is given up. */
 export declare const RETRY_TIME_MS = 86400000;
 export type Retry = {
     /**
@@ -28,7 +28,7 @@ export declare class Retries {
     #private;
     /** @param {string} key */
     hasFailed(key: string): boolean;
-    /** Returns the end of the pause, or 0 if the work has not failed. @param {string} key */
+    /** Returns when the pause under a key ends, in Unix milliseconds, or 0 if no failure is recorded under it. @param {string} key */
     dueAt(key: string): number;
     /**
      * Stores a failure under the key, starts a pause that doubles with each failure up to `limit`, and returns the new Retry.

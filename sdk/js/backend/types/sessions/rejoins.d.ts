@@ -18,7 +18,7 @@ export declare class Rejoins {
     expect({ content, connected }: State): void;
     /**
      * Starts a timer that queues `rejoined` after `rejoinWait`, or queues it at once if no player is missing. Call it when the room is
-     * accepted. A room that was not loaded, or lacks the handler, waits for nobody.
+     * accepted. It does nothing, and `rejoined` never runs, if `loaded` is false or the room lacks that handler.
      * @param {boolean} loaded
      */
     start(loaded: boolean): void;

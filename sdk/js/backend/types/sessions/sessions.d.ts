@@ -42,8 +42,8 @@ export declare class RoomSessions {
      */
     ackNow(session: SessionState, seq: number): void;
     /**
-     * Stores a session's round trip. If the client has fallen silent, or is heard again, it queues `disconnect` or `reconnect`. It ignores a
-     * channel that is no longer the session's current one.
+     * Stores a session's round trip from the node's report, which may instead say SILENT. It queues `disconnect` when the client falls
+     * silent, and `reconnect` when it is heard again. It ignores a channel that is no longer the session's current one.
      * @param {Channel} channel @param {number} micros
      */
     roundTrip(channel: Channel, micros: number): void;
@@ -58,8 +58,8 @@ export declare class RoomSessions {
     /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
     broadcast(payload: Uint8Array, except: Session | undefined, unreliable: boolean): boolean;
     /**
-     * Stores in `#ended` a client's last message that the room's previous backend handled, so that a resent one is skipped. The room then
-     * counts as one that has had sessions.
+     * Stores in `#ended` the number of a client's last message that the room's previous backend handled, so that a resent message is skipped.
+     * For its expiry, the room then counts as one that has had sessions.
      * @param {Required<Frame>} frame
      */
     recordHandled(frame: Required<Frame>): void;

@@ -12,7 +12,8 @@ export declare class Batches {
     /** @param {CallRunner} runner @param {<T>(use: () => Promise<T>) => Promise<T>} inTurn calls `use` when the pool has a connection for it */
     constructor(runner: CallRunner, inTurn: <T>(use: () => Promise<T>) => Promise<T>);
     /**
-     * Runs a call in a batch with other calls, and returns its values. A call whose file is too large gets a statement of its own.
+     * Runs a bucket call in a batch with others, and returns the `values` of its Answer. A create of more than MAX_SHARED_FILE gets a
+     * statement of its own, and a read whose file is too large for the batch is repeated in one.
      * @param {Call} call
      */
     run(call: Call): Promise<Buffer[]>;

@@ -34,7 +34,7 @@ export type Answer = {
  * @property {Buffer[]} values the names of a listing, the file of a read, or what a successful create has peeked at
  * @property {boolean} [tooLarge] whether a read must be repeated in a statement of its own
  */
-/** The most bytes that the files which the calls of one shared statement write or read may have together. */
+/** The most bytes of file content that one statement with several calls may write or read in total. */
 export declare const MAX_BATCH_BYTES: number;
 /**
  * A suffix that makes a SELECT fail in a read-only transaction, and so on any standby. A backend that acted on a stale answer could rewind
@@ -54,7 +54,8 @@ export declare class CallRunner {
     /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
     constructor(table: string, query: (text: string, ...values: unknown[]) => Promise<any[]>);
     /**
-     * Runs calls in one statement, and returns an answer for each, in order. Either all write, each to a different file, or none does.
+     * Runs calls in one statement, and returns an answer for each, in order. The calls must be either all reads and listings, or all creates
+     * and deletes of different files.
      * @param {Call[]} calls @returns {Promise<Answer[]>}
      */
     execute(calls: Call[]): Promise<Answer[]>;

@@ -4,7 +4,7 @@ export type Keys = {
     secretKey: string;
     sessionToken?: string;
 };
-/** Provides one S3 bucket's region, and its credentials: from its callback, whose result it caches, its fixed keys or the environment. */
+/** Provides an S3 bucket's region and keys. The keys come from the cached callback `credentials`, the options or the environment. */
 export declare class CredentialsSource {
     #private;
     /** @param {S3Options} options */

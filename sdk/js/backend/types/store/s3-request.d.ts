@@ -9,7 +9,7 @@ export declare class S3Request {
     #private;
     /** Whether the server may have executed an attempt that failed. */
     mayHaveSucceeded: boolean;
-    /** Whether the response has named a version of the file. */
+    /** Whether the last response had the header x-amz-version-id, which shows that the bucket has versioning. */
     hasVersion: boolean;
     /** @param {CredentialsSource} credentials @param {string} method @param {string} address with a sorted query @param {Buffer} [body] */
     constructor(credentials: CredentialsSource, method: string, address: string, body?: Buffer);

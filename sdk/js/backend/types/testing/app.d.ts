@@ -81,7 +81,7 @@ export declare class Stage {
     roster: Roster;
     /** @type {Actions} */
     actions: Actions;
-    /** The rooms whose handler `alarm` has ended, once for each run. @type {Room[]} */
+    /** A list that gets a room appended each time that its handler `alarm` ends. @type {Room[]} */
     alarmRuns: Room[];
     posts: PostWatch;
     /** @param {Ports} ports @param {Journal} journal @param {Handlers | ((access: Access) => Handlers)} handlers @param {TestOptions} options */

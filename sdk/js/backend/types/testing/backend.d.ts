@@ -38,7 +38,7 @@ export declare class TestBackend {
     released: WeakSet<Room>;
     /** @param {Handlers} handlers @param {Test} test */
     constructor(handlers: Handlers, { port, journal, roster, actions, posts, manualTicks, onAlarm }: Test);
-    /** Whether any rooms have the handler `save`. With a store, `serve` then names each kind that lacks it. */
+    /** Whether at least one set of handlers has `save`. One suffices, so that `serve` gets a store, and its error names a kind without it. */
     get hasSave(): boolean;
     get connectedUsers(): string[];
     /** @param {Omit<Options, "nodes">} options */

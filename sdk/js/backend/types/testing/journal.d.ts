@@ -13,7 +13,7 @@ export declare class Journal {
     failures: HandlerFailure[];
     /** @param {number} timeout @param {boolean} allowFailures */
     constructor(timeout: number, allowFailures: boolean);
-    /** Adds a section to the transcript. It returns a function that adds a line, and wakes the waits. @param {string} title */
+    /** Adds a section to the transcript. It returns a function that adds a timed line to it and calls `changed`. @param {string} title */
     section(title: string): (/** @type {string} */ line: string) => void;
     /** Adds a line to the backend's section. @param {unknown[]} parts as for console.log */
     log(...parts: unknown[]): void;

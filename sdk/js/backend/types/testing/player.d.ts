@@ -71,7 +71,7 @@ export declare class Player {
         roster: Roster;
         format: Format;
     });
-    /** All messages so far, including those that `next` has returned or skipped. @returns {any[]} */
+    /** All messages that the player has received, including those that `next` has returned or skipped. @returns {any[]} */
     get received(): any[];
     /**
      * Calls a listener at each later event, so that a test can run a client's own logic on this player.

@@ -2,7 +2,7 @@
 /** A local TCP proxy that carries a test backend's tunnel to the node, and counts the backend's data, until it is cut to fake a crash. */
 export declare class Relay {
     #private;
-    /** The number of reads from the backend. It keeps rising, because the backend sends heartbeats. */
+    /** The number of chunks of data that the relay has received from the backend. It keeps rising, because the backend sends heartbeats. */
     reads: number;
     /** @param {number} port the node's tunnel port @param {() => void} onRead */
     constructor(port: number, onRead: () => void);

@@ -18,7 +18,7 @@ export declare class ClientSession {
     status: "connecting" | "connected" | "dropped" | "closed";
     /** Why the session has ended. @type {CloseError | undefined} */
     end: CloseError | undefined;
-    /** The number of the last message that is acknowledged or lost. */
+    /** The sequence number up to which the client's reliable messages are acknowledged or reported as lost. */
     completed: number;
     /** The number of the latest marker that has arrived. */
     marker: number;

@@ -1,4 +1,4 @@
-/** The timers that every step of a test needs. */
+/** The names, as in PROBES, of the timer functions that must not be faked during any step of a test. */
 export declare const ESSENTIAL: string[];
 /** The real `Date.now`, taken from a new context, which no test runner has replaced. @type {() => number} */
 export declare const realNow: () => number;

@@ -11,8 +11,8 @@ export declare class StaleFilter {
     /** Counts bytes that were queued for the node. @param {number} size */
     queued(size: number): void;
     /**
-     * Whether the tunnel should end its batch with a heartbeat: there was an unreliable message since the last one, and PROBE_BYTES and
-     * PROBE_MS have passed.
+     * Whether the tunnel should end its batch with a heartbeat. Since the last heartbeat, there must have been an unreliable message,
+     * PROBE_BYTES must have been queued, and PROBE_MS must have passed.
      */
     get needsHeartbeat(): boolean;
     heartbeatSent(): void;

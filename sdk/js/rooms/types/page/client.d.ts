@@ -27,7 +27,7 @@ export declare function locate({ nodes, app }?: Partial<App>): App;
  */
 export declare function connect<Rooms>(options?: GameOptions): Promise<Game<Rooms>>;
 /**
- * Reports whether an error is a refusal. With the call that has thrown it, `error.code` has the type of that call's codes.
+ * Reports whether an error is a `Refusal`. The optional `call` only narrows the type of `error.code` to that call's codes.
  * @template {string} [Code=string]
  * @param {unknown} error
  * @param {{ readonly codes?: Code }} [call]

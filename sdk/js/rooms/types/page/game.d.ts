@@ -2,7 +2,7 @@ import { Link } from "./link.js";
 import type { Dial } from "./link.js";
 /** @import { Dial, Expectation } from "./link.js" */
 /**
- * For each kind's function on a game, such as `game.match`, a function that makes a new link, which no other part of the page shares.
+ * Maps a kind's function, such as `game.match`, to a function that makes a new, unshared Link to the room with a given ID.
  * @type {WeakMap<object, (id: string) => Link>}
  */
 export declare const linkMakers: WeakMap<object, (id: string) => Link>;

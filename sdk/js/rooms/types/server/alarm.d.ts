@@ -6,7 +6,7 @@ import type { Host } from "./host.js";
  */
 export declare class Alarm {
     #private;
-    /** The alarm is held until this time, so that returning users' calls beat a deadline. It is 0 if the loaded room had nobody online. */
+    /** The alarm waits until this Unix time in ms, so that returning users' calls run first. It is 0 if nobody was online at the load. */
     heldUntil: number;
     /** @param {Host} host */
     constructor(host: Host);

@@ -51,7 +51,7 @@ export declare class Host {
     /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */
     publish(extra?: Omit<Change, "moment">): void;
     /**
-     * Throws an exception from outside any handler again in `room.do`, so that the log, a rollout and the test kit learn of it.
+     * Reports an error by throwing it inside `room.do`, where the SDK catches it, so that the log, a rollout and the test kit learn of it.
      * @param {unknown} error
      */
     report(error: unknown): void;

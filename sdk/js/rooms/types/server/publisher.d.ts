@@ -42,7 +42,7 @@ export declare class Publisher {
     /** @param {Room} room @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync @param {Source} source */
     constructor(room: Room, identity: Pick<Down, "version" | "life">, source: Source);
     /**
-     * Sends a change to the pages once it is committed, and drops it if the room leaves first. Call it in the handler that has made it.
+     * Sends a change to the pages once it is committed, unless the room leaves this backend first. Call it in the handler that has made it.
      * @param {Change} change
      */
     add(change: Change): void;

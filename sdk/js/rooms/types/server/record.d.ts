@@ -39,8 +39,8 @@ export declare class RoomRecord {
     online: readonly string[];
     replies: Replies;
     /**
-     * Decodes and migrates a room's stored content, or starts a blank record without any. It throws if the room cannot run on this release,
-     * and the room then stays in the store as it is.
+     * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
+     * release, and the room then stays in the store as it is.
      * @param {Kind} kind @param {Instance} instance @param {Buffer} [content]
      */
     constructor(kind: Kind, { object, firstState }: Instance, content?: Buffer);

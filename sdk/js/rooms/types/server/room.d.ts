@@ -15,7 +15,7 @@ export declare class Room {
     get user(): string;
     /** The display name of the user who calls, joins or views. */
     get userName(): string;
-    /** The name of the room that has posted, such as "bag:ann". It is "" in all other functions. */
+    /** In a method that a post runs, the name of the sending room, such as "bag:ann". It is "" in all other functions. */
     get from(): string;
     /** The IDs of the users who have joined and not left, in the order of their arrival. @returns {readonly string[]} */
     get online(): readonly string[];
@@ -74,7 +74,7 @@ export declare class Room {
     delete(): void;
 }
 /**
- * A function that pages may call.
+ * What `call` returns: a function of a room that pages may call, with the schema of its input.
  * @template Input @template Result
  */
 export declare class Call<Input, Result> {
@@ -104,7 +104,8 @@ export declare class RoomEvent<Data> {
  */
 export declare function event<Data = void>(): RoomEvent<Data>;
 /**
- * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that discards it fails.
+ * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that does neither with
+ * its refusal fails with an error.
  * @template {string} Code
  * @param {Code} code up to 100 characters of ASCII, such as "no-item"
  * @param {string} [detail] the message of a call's error

@@ -37,7 +37,7 @@ export declare function runOf(member: object): Run;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
 /**
- * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless that is a JSON object or array.
+ * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless the state is a JSON object or array.
  * @param {unknown} state @param {object} [before] @returns {object}
  */
 export declare function seal(state: unknown, before?: object): object;
@@ -66,7 +66,7 @@ export declare class Run {
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
-    /** The connections of the users who are online. It throws in a view, because their changes reach no page, and in an asked method. */
+    /** The sessions of the online users. It throws in a method that `ask` runs, and in a view, which is not updated when sessions change. */
     get sessions(): Session<any>[];
     get state(): object;
     set state(state: object);

@@ -57,7 +57,10 @@ export declare class TestGame<R extends Rooms> {
     crash(rooms?: Rooms): Promise<void>;
     /** Runs a room's `alarm` now. The clock does not move. @param {keyof R & string} kind @param {string} [id] */
     fireAlarm(kind: keyof R & string, id?: string): Promise<void>;
-    /** Runs a room's `tick`, with exactly `tickEvery` as the elapsed time. @param {keyof R & string} kind @param {string} [id] @param {number} [count] */
+    /**
+     * Runs a room's `tick` `count` times (once by default), each with exactly `tickEvery` as the elapsed time.
+     * @param {keyof R & string} kind @param {string} [id] @param {number} [count]
+     */
     tick(kind: keyof R & string, id?: string, count?: number): Promise<void>;
     /**
      * Runs a function as one of a room's own, to read or change what no view shows, and returns its result, which must fit into JSON.

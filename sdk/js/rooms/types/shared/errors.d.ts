@@ -3,7 +3,7 @@
  * @template {string} [Code=string]
  */
 export declare class Refusal<Code extends string = string> extends Error {
-    /** What the room has passed to `refuse`, or one of the package's own codes. */
+    /** The code that the room has passed to `refuse`, or one of the package's own, such as "not-found". */
     code: Code;
     /** @type {"Refusal"} */
     name: "Refusal";

@@ -8,7 +8,7 @@ export declare const thaw: (array: unknown[]) => unknown[];
  * @param {T} root
  * @param {string} name begins the path
  * @param {unknown} [checked] an earlier value that has passed. The parts that both have at the same place are skipped
- * @param {(container: any) => void} [visit] gets each other array and object, after its content
+ * @param {(container: any) => void} [visit] is called with each array and object that is not skipped, after its content has passed
  * @returns {T}
  */
 export declare function checkJSON<T>(root: T, name: string, checked?: unknown, visit?: (container: any) => void): T;

@@ -28,15 +28,15 @@ export interface Definition {
 }
 /** A post that has been given up, as `postFailed` gets it: its target, its method and arguments, and why it has failed. */
 export interface FailedPost {
-    /** The name of the room, such as "bag:ann". */
+    /** The name of the room to which the post was sent, such as "bag:ann". */
     target: string;
-    /** The method, or "" for a post to plain handlers. */
+    /** The name of the method that the post calls, or "" for a post to plain handlers. */
     method: string;
     /** The method's arguments, or the text of a post to plain handlers. */
     args: any[];
     /** Whether the target has refused the post, has failed at it, or has not confirmed it. After "unreachable", the method may have run. */
     reason: "refused" | "failed" | "unreachable";
-    /** The code of a refusal, or else an explanation for a developer. */
+    /** The refusal's code if `reason` is "refused", or else an explanation for a developer. */
     detail: string;
 }
 /** A class that extends `Room`. */
@@ -48,7 +48,7 @@ type CodesOf<Result> = Extract<Awaited<Result>, Refusal>["code"];
 export type Frozen<T> = T extends object ? {
     readonly [Key in keyof T]: Frozen<T[Key]>;
 } : T;
-/** The type that `this.post` and `this.ask` give a room's calls, events and data, because other rooms reach only its methods. */
+/** A placeholder that cannot be called. It is the type of all members but methods in what `this.post` and `this.ask` return. */
 export interface NotAMethod {
     readonly notAMethod: true;
 }
@@ -63,7 +63,7 @@ type Asking<R> = {
 export type Posts<R> = Posting<Methods<R>>;
 /** A room's methods, as `this.ask` offers them: each returns a promise of its result, without the refusals. */
 export type Asks<R> = Asking<Methods<R>>;
-/** The refusals that any call can get. */
+/** The refusal codes that any call can get, besides those of the room's own functions. */
 export type CommonCode = "invalid-input" | "unknown-call" | "not-found" | "exists" | "deleted" | "outdated";
 /** A room's call on a page: a function from the input to a promise of the result. `codes` only types its refusals for `isRefusal`. */
 export interface PageCall<Input, Result, Code extends string> {
