@@ -42,7 +42,7 @@ func (p *prelude) serveHTTP(ctx context.Context) {
 
 	negotiated := p.negotiateTLS(p.srv.httpTLS, p.srv.cfg.PlainHTTP)
 	if !negotiated {
-		if p.rd != nil {
+		if p.rd != nil { // the client has spoken plaintext; a failed handshake or a silent client leaves no reader
 			p.rejectHTTP(http.StatusBadRequest, "tls_required", "This port requires TLS. Connect with https:// or wss://.")
 		}
 		return

@@ -298,8 +298,9 @@ func (a *Admission) CheckCreate() *Refusal {
 	return nil
 }
 
-// Join builds an admitted client's JoinRequest, or refuses a token for another room. If the token is for one room, the request also gets
-// the room rules of the app's routes. The entrance then adds the connection's details.
+// Join builds an admitted client's JoinRequest, with its address and transport, or refuses a token for another room. If the token is for
+// one room, the request also gets the routes' rules for finding a room's name in a URL or header. With those, an agent refuses requests
+// that name another room.
 func (a *Admission) Join(room Room, from netip.Addr, transport string) (JoinRequest, *Refusal) {
 	if !a.allowsRoom(room.id) {
 		return JoinRequest{}, &Refusal{Code: wire.CodeBadToken, Reason: reasonWrongRoom}

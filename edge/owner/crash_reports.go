@@ -22,7 +22,8 @@ func (cr *crashReports) caseOf(key room.Key) crashes.Case {
 	return cr.log.Lookup(key.App, key.ID, time.Now())
 }
 
-// publish adds a report to the logs of all nodes. It does nothing until the feature level shows that all nodes support such reports.
+// publish adds a crash report to this node's crashes.Log, and announces it to the other nodes. It does nothing until the feature level
+// shows that all nodes support such reports.
 func (cr *crashReports) publish(report crashes.Report) {
 	if cr.env.Table.Level() >= placement.CrashesLevel {
 		cr.log.Add(report, time.Now())

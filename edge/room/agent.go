@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the rules for plain WebSocket clients, whose backend is usually an agent. wire/agent.go describes their
-// control messages.
+// This file tracks a plain WebSocket session's upgrade and its agent's mode. From them it decides whether the session may resume or resend,
+// and which close code it gets. wire/agent.go describes the control messages.
 
 // An agentPeer is what the session of a plain WebSocket client knows about its backend: its ID, its mode if it is an agent, and whether it
 // has answered the upgrade. Other sessions have a nil agentPeer, for which each method returns a neutral result. The methods do not

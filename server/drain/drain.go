@@ -35,7 +35,7 @@ const (
 	// A shutdown redirects one tunnel per shutdownTunnelGap, or faster if there are many. Each has shutdownTunnelWait to leave.
 	shutdownTunnelGap  = 20 * time.Millisecond
 	shutdownTunnelWait = 2 * time.Second
-	// leaveClientWait is how long a leaving node keeps its lease for SDK clients that have not moved yet.
+	// leaveClientWait is the longest time that a leaving node waits for its SDK clients to move, before it asks its backends to move.
 	leaveClientWait = time.Second
 )
 

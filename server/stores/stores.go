@@ -187,7 +187,7 @@ func isSameStore(asked, found []tunnel.StoredRoom, generation uint32) bool {
 		}
 	}
 
-	// Without a matching epoch, accept the store only if more than half of the asked rooms were counted, because a store that was once
-	// deployed by mistake may have a few of the same names.
+	// No epoch has matched. Accept the store only if more than half of the asked rooms have no expected epoch, and are stored under this
+	// cluster's generation. A store that was once deployed by mistake may have a few such rooms.
 	return 2*present > len(asked)
 }

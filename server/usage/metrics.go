@@ -40,6 +40,7 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 		t.of(seriesKey{metric: "failover_gap"})
 		for _, from := range []*totals{&a.sinceStart, &a.gauges} {
 			for key, c := range from.series {
+				// Keep only each metric's breakdown by its Prometheus label. Gauges come from a.gauges, and all others from a.sinceStart.
 				if key.by == metricLabels[key.metric] && isGauge(key.metric) == (from == &a.gauges) {
 					t.of(key).merge(key.metric, *c)
 				}
