@@ -47,7 +47,7 @@ type Handlers struct {
 	// Alarm is called at the time of [Room.SetAlarm], and never earlier. An alarm that is overdue runs directly after Load. The
 	// handler's changes are committed at once, together with the end of the alarm, so they are stored exactly once.
 	//
-	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm is then retried for up to a
+	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm is then retried for about a
 	// day, after pauses that grow from 2 seconds to 5 minutes. If another process loads the room, it retries the alarm at once.
 	Alarm func(r *Room, info AlarmInfo) error
 	// Post handles what another room has passed to [Room.Post]. Its changes are committed together with the post's number, so they are

@@ -42,7 +42,8 @@ func (t *Trace) Has(id wire.RoomID, epoch wire.Epoch) bool {
 	return r != nil && r.epoch == epoch
 }
 
-// Add starts to trace a room in an epoch, and notes whether its record has a suspect. It resets the handlers' times unless a call runs.
+// Add starts to trace a room in an epoch, and notes whether its record has a suspect. It resets the handlers' times, unless an
+// earlier trace of the room has begun to measure them and a call is running.
 func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r := t.findOrAdd(record.Room)
 	r.epoch = epoch
@@ -50,7 +51,7 @@ func (t *Trace) Add(record Record, epoch wire.Epoch, now time.Time) {
 	r.hadSuspect = record.HasSuspect()
 
 	// Reset the handlers' total times, except during a call. A running call may already have blocked the backend, and is judged by the
-	// times before it.
+	// times before it. The first trace has no such times, and may start during an alarm, which backends report even without a trace.
 	if !r.isRunning() || r.busySince.IsZero() {
 		clear(r.busy)
 		r.busySince = now
