@@ -43,9 +43,11 @@ func (s *Server) authorize(r *http.Request) (*http.Request, error) {
 	route := s.routeOf(r)
 	switch {
 	case s.crossOrigin.Check(r) != nil, route == routeLive && isFromOtherOrigin(r):
+		// crossOrigin lets every GET pass, so the live stream needs a check of its own.
 		return nil, Code{http.StatusForbidden, "cross_origin"}.Errorf(
 			"cross-origin browser requests are not allowed; use the node's own console, the trunkline command or curl")
 	case *s.token.Load() == "" && !isLoopbackHost(r.Host):
+		// Without a token, only the Host header reveals a website that has pointed its own domain at loopback (DNS rebinding).
 		return nil, Code{http.StatusForbidden, "bad_host"}.Errorf(
 			"the Host header must be localhost or a loopback address, because the node has no admin token")
 	case isPlainHealthCheck(r), s.publicRoutes[route]:

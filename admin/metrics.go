@@ -75,6 +75,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 
 		var metric prometheus.Metric
 		if base, isSum := strings.CutSuffix(name, "_sum"); isSum && base == open.name {
+			// The sum completes a histogram. It has one series for each finite bucket, and three more for +Inf, the sum and the count.
 			metric = s.admit(base, pairs, len(open.buckets)+3, func(desc *prometheus.Desc, values []string) (prometheus.Metric, error) {
 				return prometheus.NewConstHistogram(desc, open.count, value, open.buckets, values...)
 			})

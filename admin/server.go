@@ -207,6 +207,7 @@ func (s *Server) addRoutes() {
 
 	for pattern, endpoint := range s.cfg.Endpoints {
 		if strings.HasPrefix(pattern, "GET ") {
+			// A read goes to forwardableMux, behind serveOrForward, so that ?node= can send it to another node.
 			s.routes = append(s.routes, pattern)
 			s.forwardableMux.Handle(pattern, s.endpointHandler(endpoint))
 		} else {
