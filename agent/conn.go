@@ -63,6 +63,7 @@ func dialServer(ctx context.Context, u *url.URL, options websocket.Options) (*se
 	options.ConnectTimeout = serverTimeout
 	conn, err := websocket.Dial(ctx, u, options)
 	if status, ok := errors.AsType[websocket.StatusError](err); ok && !isTemporary(status) && !options.ReadRefusal {
+		// A lasting refusal ends the session with a close code. With ReadRefusal, the caller needs the server's own response instead.
 		reason := fmt.Sprintf("The server rejected the connection with HTTP %d; check the agent's URL and the server's log", int(status))
 		return nil, &sdk.CloseError{Code: wire.CodePolicy, Reason: reason}
 	}
@@ -210,13 +211,14 @@ func (c *serverConn) readContent(header ws.Header) ([]byte, error) {
 
 // handleControl handles a control frame of the server. It answers a ping, and passes pings and unsolicited pongs to onKeepAlive. Other
 // pongs confirm a flush or settle an earlier ping. It echoes a close frame, records whether that is final, and returns it as a
-// *sdk.CloseError. It ignores write errors, because unread frames may still have the server's close code.
+// *sdk.CloseError.
 func (c *serverConn) handleControl(header ws.Header, body io.Reader) error {
 	data, err := io.ReadAll(body)
 	if err != nil {
 		return err
 	}
 
+	// Errors in writing a reply are ignored, because the unread frames may still have the server's close code.
 	switch header.OpCode {
 	case ws.OpPing:
 		_ = c.writeFrame(ws.OpPong, data)

@@ -295,8 +295,7 @@ func (w *hangWatch) probeOnce(ctx context.Context) bool {
 var errReacted = errors.New("the server has reacted")
 
 // reacts reports whether the server answers or drops any of three requests before ctx ends. It first requests probePath, and after half
-// of probeTimeout also the server's own URL and an upgrade. One would not do, because many servers ignore unknown paths, or every
-// request that is not an upgrade. The upgrade lacks its key, so it opens no session.
+// of probeTimeout also the server's own URL and an upgrade.
 func (s *upstream) reacts(ctx context.Context) bool {
 	home, err := roomURL(s.url, "")
 	if err != nil {
@@ -311,6 +310,7 @@ func (s *upstream) reacts(ctx context.Context) bool {
 	ask := func(u *url.URL, header http.Header) {
 		requests.Go(func() {
 			_, _ = s.get(ctx, u, header) // serverHealth judges statuses and closed ports
+			// Any end of the request before the deadline is a reaction, even an error, and makes the other requests needless.
 			if deadline, _ := ctx.Deadline(); time.Now().Before(deadline) {
 				cancel(errReacted)
 			}
@@ -319,6 +319,8 @@ func (s *upstream) reacts(ctx context.Context) bool {
 
 	ask(unknown, http.Header{})
 	if chans.Sleep(ctx, probeTimeout/2) {
+		// Silence does not prove a hang yet, because many servers ignore unknown paths, or every request that is not an upgrade.
+		// The upgrade lacks its key, so it opens no session.
 		ask(home, http.Header{})
 		ask(cmp.Or(s.hang.upgradeURL.Load(), home), upgrade)
 	}

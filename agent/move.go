@@ -69,6 +69,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 		useOf(room).leaving.Broadcast()
 		wait := flushTimeout
 		if a.servers.takesNoMessages() {
+			// The server has failed and reads no messages, so waiting for their delivery would only delay the move.
 			wait = 0
 		}
 

@@ -128,6 +128,7 @@ func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 // those rates. A refusal by a full agent is remembered for load, until that caller gets a start. The caller holds l.mu.
 func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	now := time.Now()
+	// Refusals count once for each user, so that no single user can cause many machines to be added. Callers with the secret count by room.
 	key := s.user
 	if key == "" {
 		key = room.String()

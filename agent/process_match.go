@@ -143,13 +143,14 @@ func (m *match) endUse() {
 }
 
 // run runs the room's process, reports each exit to the node, and restarts the process until the match ends. It first waits for a free
-// slot, and for the room's previous process to end, because that may still be saving. A match with a refusal only declines its room.
+// slot, and for the room's previous process to end. A match with a refusal only declines its room.
 func (m *match) run(previous *match) {
 	defer close(m.done)
 	defer m.end(nil)
 	defer context.AfterFunc(m.ctx, func() { m.end(nil) })() // the room has left
 
 	if previous != nil {
+		// The room's previous process may still be saving, so the next one must not start yet.
 		<-previous.done
 	}
 	if m.refusal != nil {

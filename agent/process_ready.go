@@ -64,6 +64,7 @@ func awaitReadyPath(ctx context.Context, server *upstream, path, room string) er
 				last = fmt.Errorf("%w (%w)", last, mismatch)
 			}
 		case isLate:
+			// A starting server may never answer this GET, but it may also just be slow, so the next GET gets more time.
 			timeout *= 2
 		default:
 			last = fmt.Errorf("last failed (%w)", cmp.Or(server.mismatch.explain(ctx, err), withoutResponse(err)))

@@ -238,6 +238,7 @@ func (r *relay) connectLoop() error {
 			downSince = time.Now()
 		}
 
+		// Subscribe before the dial, so that a recovery during a failing dial still shortens the pause after it.
 		recovery := r.server.health.recovered.Next()
 		conn, err := r.dial()
 		if err == nil {
@@ -246,6 +247,7 @@ func (r *relay) connectLoop() error {
 			err = r.serve(conn, writeDelay, isRejoin)
 			err = r.explainEnd(err)
 			if time.Since(connectedAt) >= stableAfter {
+				// Only a connection that has lasted ends the outage. A server that drops each connection at once counts as unreachable.
 				downSince = time.Now()
 				delay = minRetryDelay
 			}
@@ -262,6 +264,7 @@ func (r *relay) connectLoop() error {
 
 		awaitRetry(r.ctx, delay, recovery)
 		if r.ctx.Err() != nil && conn == nil {
+			// The relay was stopped during an outage. Record the wait, so that it continues if the client's room returns to this agent.
 			r.agent.outages.suspend(client, downSince)
 		}
 		if r.ctx.Err() != nil || r.finished() {

@@ -202,6 +202,8 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if x.server.warmUp.lasts() {
 			attempt = x.attemptWhileWarming
 		}
+		// A server that stops listening keeps its rooms for a while to finish the counted requests. Long polls and endless responses
+		// are not worth that wait.
 		x.setCounted(!isLongPoll(req))
 		response, err := attempt(req)
 		x.setCounted(x.counted && err == nil && !isEndless(req, response))

@@ -52,6 +52,7 @@ func (a *Agent) flushAll() {
 			undelivered = errUndeliveredRestart
 		}
 		flushes.Go(func() {
+			// A handler that is still running may queue another message, which the flush must include.
 			chans.Wait(ctx, r.awaitHandlers())
 			closed := r.flush(ctx, undelivered)
 			if closed {
@@ -62,6 +63,7 @@ func (a *Agent) flushAll() {
 
 	flushes.Wait()
 	if closedAny.Load() {
+		// Keep the tunnel until the close codes have reached the clients' nodes, which discard the frames of a backend that is gone.
 		time.Sleep(closeForwardDelay)
 	}
 }

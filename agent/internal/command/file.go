@@ -153,6 +153,7 @@ func inspectELF(path string) *finding {
 	defer file.Close()
 
 	if own, ok := machines[runtime.GOARCH]; ok && file.Machine != own {
+		// This is only a warning, because the machine may have an emulator, which a container cannot see.
 		return newFinding(mayStart, "%q is built for the architecture %s, but this machine has %s; build it for %s",
 			path, machineName(file.Machine), machineName(own), runtime.GOARCH)
 	}

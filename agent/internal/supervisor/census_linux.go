@@ -123,6 +123,7 @@ func (c *census) forget() {
 
 func (c *census) update() {
 	if time.Since(c.readAt) > lineageAge {
+		// Read all processes again, because a cached PID may have passed to a new process.
 		c.stats = nil
 		c.readAt = time.Now()
 	}
@@ -133,6 +134,7 @@ func (c *census) update() {
 	c.children = make(map[int][]int, len(c.children))
 	for _, pid := range pids {
 		s, ok := c.stats[pid]
+		// Read only a process that is new, or whose cached parent has ended, because the kernel has then given it another parent.
 		if _, hasParent := slices.BinarySearch(pids, s.parent); !ok || !hasParent && s.parent != 0 {
 			s, ok = readStat(pid)
 		}

@@ -139,11 +139,11 @@ type reaper struct {
 }
 
 // watch reaps children, and passes a stop signal on as SIGTERM. It returns false when the program has ended, and true when the channel
-// abandoned is closed. In both cases, the caller must kill the remaining descendants. After a stop signal, watch waits for the descendants
-// too, because the program may be a script that does not wait for its server.
+// abandoned is closed. In both cases, the caller must kill the remaining descendants.
 func (r *reaper) watch(abandoned <-chan struct{}) bool {
 	for isStopping := false; ; {
 		anyRemain := r.reap() || isStopping && r.hasStrays()
+		// After a stop signal, wait for the descendants too, because the program may be a script that does not wait for its server.
 		if !anyRemain || r.hasExited && !isStopping {
 			return false
 		}
@@ -153,6 +153,7 @@ func (r *reaper) watch(abandoned <-chan struct{}) bool {
 
 		var poll <-chan time.Time
 		if r.hasExited && !r.adopts {
+			// Orphans that this process has not adopted are not its children, so no signal announces their exits.
 			poll = time.After(strayInterval)
 		}
 		select {

@@ -97,6 +97,7 @@ func (t *Tree) watch(limit int64, awaitOOMKill func(context.Context) bool) Exit 
 	if excess > 0 {
 		exit.Memory, exit.MemoryLimit = excess, limit
 	} else {
+		// A SIGKILL that Stop has sent looks like the OOM killer's, and must not be blamed on memory.
 		exit.IsOOMKill = hasKernelKilled && exit.isKill() && !t.isKilled.Load()
 	}
 	return exit
