@@ -161,6 +161,7 @@ func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[
 	defer cancel()
 
 	if address == "" {
+		// An issuer URL for many tenants has a placeholder. Microsoft Entra ID serves its discovery document under the tenant "common".
 		base := strings.Replace(issuer, tenantPlaceholder, "common", 1)
 		raw, err := f.get(ctx, strings.TrimSuffix(base, "/")+"/.well-known/openid-configuration")
 		if err != nil {

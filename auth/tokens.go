@@ -282,6 +282,7 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 		return Verified{}, t.refuse(refusalOf(err))
 	}
 	if _, critical := parsed.Header["crit"]; critical {
+		// The header "crit" lists extensions that a verifier must understand, and this verifier supports none.
 		return Verified{}, t.refuse(RefusedMalformed)
 	}
 

@@ -240,6 +240,7 @@ func (b *boltFile) write(batches ...batch) (changed int, err error) {
 			seen := x.seen(next.origin)
 			from := changes.Sequence()
 			if next.seq != 0 && next.seq <= seen {
+				// The file has this batch already. A batch without a number is a new one of this store, and is always written.
 				continue
 			}
 

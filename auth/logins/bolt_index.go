@@ -94,8 +94,8 @@ func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 	})
 }
 
-// removeEmptySegments removes the segments, or index entries of batches, that have no records left, in short transactions. It keeps the
-// last segment of each origin, because that segment tells other stores the origin's sequence number.
+// removeEmptySegments removes the segments, or index entries of batches, that have no records left, except the last one of each origin. It
+// works in short transactions.
 func (b *boltFile) removeEmptySegments(ctx context.Context) (err error) {
 	for from := []byte{}; from != nil && err == nil && ctx.Err() == nil; {
 		err = b.update(func(tx *bbolt.Tx) error {
@@ -110,6 +110,7 @@ func (b *boltFile) removeEmptySegments(ctx context.Context) (err error) {
 				s := decodeSegment(k, v)
 				first, _ := changes.Seek(numbers(s.from + 1))
 				isEmpty := first == nil || numberAt(first, 0) > s.to
+				// An origin's last segment stays even if it is empty, because it tells other stores the origin's sequence number.
 				if isEmpty && s.seq < x.seen(s.origin) {
 					empty = append(empty, s)
 				}

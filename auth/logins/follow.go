@@ -47,6 +47,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	timer := time.NewTimer(pollWait)
 	defer timer.Stop()
 	for over := false; ; {
+		// Subscribe before the export, so that a change right after the export still ends the wait.
 		changed := s.changed.Next()
 		batch, next, err := s.Export(request)
 		if err != nil {

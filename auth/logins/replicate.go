@@ -79,6 +79,7 @@ func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error
 		for segments, count := 0, 0; len(heads) > 0; segments++ {
 			s := earliest(heads)
 			records := x.records(s)
+			// The first batch is sent whatever its size, so that every page makes progress.
 			if count += len(records); segments > 0 && count > maxExportRecords || segments == maxPageSegments {
 				page.More = true
 				return
@@ -117,8 +118,7 @@ func appendEntry(data []byte, b batch) []byte {
 }
 
 // Write imports a page of logins from a peer, and returns an error if it is malformed. It also refuses a page that has an expired or
-// future-dated record while the two clocks differ by more than maxClockDifference. Otherwise this store would skip that record, count it
-// as received and never fetch it again, and so would every store that pulls from this one.
+// future-dated record while the two clocks differ by more than maxClockDifference.
 func (r replica) Write(_ string, data []byte) error {
 	if len(data) == 0 {
 		return nil
@@ -147,6 +147,8 @@ func (r replica) Write(_ string, data []byte) error {
 			return fmt.Errorf("import logins: %w: entry %d has no number or too many records", errBatch, len(batches))
 		}
 		if difference > maxClockDifference && slices.ContainsFunc(records, skips) {
+			// Refuse the page. Otherwise this store would skip the record, count it as received and never fetch it again, and so would
+			// every store that pulls from this one.
 			return fmt.Errorf("import logins: the clocks of the two nodes differ by %v; set the wrong one", difference.Round(time.Minute))
 		}
 

@@ -258,6 +258,7 @@ func (s *Store) Run(ctx context.Context) error {
 				return err
 			}
 		case <-s.wake:
+			// Let more logins queue up, so that they share a transaction. If ctx ends meanwhile, the first case flushes them.
 			if !chans.Sleep(ctx, flushDelay) {
 				continue
 			}
