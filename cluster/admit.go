@@ -84,9 +84,8 @@ type admitter struct {
 }
 
 // handleJoin serves the join RPC: it describes this node and its cluster, and lets decideJoin admit or redirect the caller. Any node can
-// respond, but only the leader admits. A rejection goes in resp.Error, so that the caller still receives the rest of resp. handleJoin marks
-// resp as Final if the caller need not wait for other nodes' answers. It counts and logs rejections for a wrong cluster, name, key, invite
-// or feature level.
+// respond, but only the leader admits. A rejection goes in resp.Error. handleJoin marks resp as Final if the caller need not wait for other
+// nodes' answers. It counts and logs rejections for a wrong cluster, name, key, invite or feature level.
 func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
 	isTooLong := max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion
 	namesOtherNode := req.Server != "" && nodeOf(req.Server) != from.NodeID
@@ -111,6 +110,7 @@ func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinR
 		return resp, nil
 	}
 
+	// The rejection travels inside resp, so that the caller still receives the description of this node and its cluster.
 	resp.Error = rpcErrorf(cmp.Or(codeOf(err), codeUnavailable), "%v", err)
 	switch resp.Error.Code {
 	case codeRevoked, codeNameTaken, codeBadInvite, codeDenied:
@@ -277,6 +277,8 @@ func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinR
 		}
 	}
 
+	// Raft needs the node's address as soon as the replica is added. The node may have no lease yet, so admitting keeps
+	// syncStateFromTable from dropping that address.
 	a.admitting.Store(node)
 	defer a.admitting.Store("")
 	if err := a.state.update(func(s *nodeState) { s.setPeerAddr(node, req.NodeAddr, a.table.Index()+1) }); err != nil {

@@ -24,6 +24,7 @@ func newNode(cfg Config) *Node {
 		cfg: cfg, log: cfg.Log, limitedLog: loglimit.New(cfg.Log, loglimit.Interval), table: placement.NewWithMaxLevel(cfg.Level),
 		dir: dataDir{root: cfg.DataDir}, holder: &leaseHolder{}, joined: make(chan struct{}), stopped: make(chan struct{}),
 	}
+	// Go's monotonic clock misses the time in which the machine is suspended, but the lease runs out during that time too.
 	n.holder.Clock = func() time.Time { return cfg.Now().Add(lease.Suspended()) }
 
 	n.state = &stateStore{dir: &n.dir, level: n.table.Level}

@@ -239,9 +239,9 @@ type pendingResponse struct {
 }
 
 // add appends cmds to one entry of the batch, after the request if there is one, and registers resp for their results. size is an upper
-// bound for their encoded length. add begins a new entry if the open one is full. It also does so if both that entry and cmds register a
-// backend or open a lease, because each of those takes the entry's index as its ID.
+// bound for their encoded length. add begins a new entry if cmds cannot share the open one.
 func (b *batch) add(resp *response, request placement.Request, size int, cmds ...placement.Command) {
+	// A new backend or lease takes the index of its entry as its ID, so an entry has room for only one such command.
 	usesIndex := slices.ContainsFunc(cmds, func(cmd placement.Command) bool {
 		kind := cmd.Kind()
 		return kind == placement.KindRegister || kind == placement.KindRegisterVersioned || kind == placement.KindRegisterAttempt ||
@@ -250,6 +250,7 @@ func (b *batch) add(resp *response, request placement.Request, size int, cmds ..
 
 	open := &b.plain
 	if request.Counter != 0 {
+		// A request applies to all later commands in its entry, so commands with and without a request go into separate entries.
 		open = &b.withRequests
 	}
 	e := *open

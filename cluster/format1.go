@@ -56,6 +56,7 @@ func (d *dataDir) readFormat1(log *slog.Logger) (*migration, error) {
 	m := &migration{dir: d, log: log, copied: d.format == migratingText}
 	source := d
 	if m.copied {
+		// An interrupted migration may have rewritten the files already, so read the copy that it saved first.
 		source = &dataDir{root: d.path(originalDir)}
 	}
 	path := source.path(nodeDir, stateFile)

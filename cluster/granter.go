@@ -148,6 +148,7 @@ func (g *LeaseGranter) MarkOverdue(open []placement.Lease, now time.Time, limit 
 		}
 		age := now.Sub(state.renewedAt)
 		if state.inherited {
+			// The lease was last renewed by an earlier leader, at least g.overlap before this term began, so that time counts too.
 			age += g.overlap
 		}
 		if state.overdue || age >= limit {

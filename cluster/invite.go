@@ -114,6 +114,7 @@ func (v *Invites) redeem(ctx context.Context, from nodeport.Peer) ([]byte, error
 	case !ok:
 		return nil, nodeport.ErrNoSharedSecret // the invite or secret was removed after the handshake
 	case bytes.Equal(i.Key, from.KeyHash[:]):
+		// This peer has redeemed the invite already, and is repeating its join. That must work even after the invite has expired.
 		return v.keys.File(), nil
 	case i.Node != "":
 		return nil, invalidInviteError(fmt.Sprintf("node %q has already used it", i.Node))

@@ -109,6 +109,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	})
 
 	for r := l.replica(); ctx.Err() == nil; {
+		// Subscribe before the check, so that a change right after the check still ends the wait.
 		changed := r.LeadershipChanged()
 		if !r.IsLeader() || r.Term() != term {
 			l.log.Info("this node no longer leads the cluster", "term", term)

@@ -105,6 +105,7 @@ func (m costModel) newRoom(region string) (_ time.Duration, known bool) {
 		return 0, false
 	}
 
+	// A commit waits for the nearest majority of the voters, so the farthest voter of that majority decides its time.
 	slices.Sort(toVoters)
 	return sum/time.Duration(len(toLeader)) + toVoters[len(voters)/2], true
 }

@@ -103,6 +103,7 @@ func (s *steering) steer(ctx context.Context) error {
 
 	err := s.handOver(ctx, successor, members)
 	if err != nil && l.isLeader() {
+		// The handover has failed. Lengthen the wait before the next one, and make this successor prove its health again.
 		s.wait.SetBack()
 		delete(s.healthySince, successor.Lease)
 	}

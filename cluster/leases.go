@@ -239,6 +239,7 @@ func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID, ask func(c
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 
+	// The lease counts from before the request, so that it ends here no later than at the leader, however long the answer takes.
 	sent := k.holder.Now()
 	req := renewRequest{Lease: id, Applied: k.table.Index(), Server: k.state.get().Server, Profile: k.state.get().Cluster.Profile}
 	req.AgeMillis = uint32(k.sinceRenewal().Milliseconds())

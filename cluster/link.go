@@ -101,6 +101,7 @@ func (l *Links) readHeader(ctx context.Context, conn net.Conn, peer nodeport.Pee
 		return 0, fmt.Errorf("invalid link header: link is for lease %d, but this node has lease %d", to, l.leaseID())
 	}
 
+	// A lease's ID is the log index that opened it. This node's table may lag behind the peer's, so wait for that index.
 	if err := l.table.WaitIndex(ctx, uint64(from)); err != nil {
 		return 0, fmt.Errorf("wait for lease %d in the table: %w", from, err)
 	}

@@ -67,6 +67,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	defer o.dir.close()
 
 	if o.old != nil {
+		// The directory has format 1. A dry run reports on it as it is, and only a real recovery migrates it first.
 		report, err := o.old.report()
 		if err == nil && cfg.Apply {
 			err = o.old.run()

@@ -94,6 +94,7 @@ func (n *Node) openState() error {
 	n.state.current.Store(s)
 
 	if s.Recovered {
+		// After a recovery, give the backends time to reclaim their rooms before those rooms are assigned to others.
 		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.state.times().ExpireAfter)
 	}
 
@@ -194,6 +195,7 @@ func (n *Node) loadReplica(s *nodeState) error {
 	case s.Forming:
 		err = r.Bootstrap(s.Server)
 	case s.Joined:
+		// The node has been a member with this replica, so an empty replica means that its files are lost.
 		err = errReplicaMissing
 	}
 	if err != nil {

@@ -291,6 +291,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 	}
 
 	if lost != nil {
+		// An earlier attempt may have committed the proposal, so the outcome is unknown even if the last attempt was rejected.
 		err = fmt.Errorf("%w: %w", placement.ErrUnknown, lost)
 	}
 	return response{}, err

@@ -71,6 +71,7 @@ func (p *Proposer) DeleteRecords(ctx context.Context, root string) error {
 // Lock calls Unlock and fails.
 func (p *Proposer) Lock(ctx context.Context, name string) error {
 	for {
+		// Subscribe before looking at the lock, so that a release in between still ends the wait.
 		changed := p.table.Changed()
 		err := placement.ErrHeld
 		if _, held := p.table.LockHolder(name); !held {
@@ -81,6 +82,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 		case errors.Is(err, placement.ErrStale):
 			err = ErrLeaseOver
 		case errors.Is(err, placement.ErrUnknown):
+			// The proposal may have taken the lock, which would then stay held until this node's lease ends.
 			err = errors.Join(err, p.Unlock(ctx, name))
 		case errors.Is(err, placement.ErrHeld):
 			select {

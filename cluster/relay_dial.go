@@ -74,8 +74,8 @@ type dialResult struct {
 }
 
 // dialAnyPath dials a node's direct path and then one relay after another, and returns the first link connection. The next attempt starts
-// when an earlier one fails or after headStart, because a path that drops packets reports no error. The relays are dialed again after
-// relayPause, while the direct dial has no result. If all paths fail, dials to that node avoid relays for relayPause.
+// when an earlier one fails or after headStart. The relays are dialed again after relayPause, while the direct dial has no result. If all
+// paths fail, dials to that node avoid relays for relayPause.
 func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -96,10 +96,12 @@ func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, 
 			}
 			errs = append(errs, r.err)
 			if started == 1 && l.paths.pauseLeft(to.ID) > 0 {
+				// All paths have failed a moment ago. Try no relay yet, so that the relays do not dial a dead node at every retry.
 				return nil, r.err
 			}
 			directFailed = directFailed || r.via.Node == ""
 		case <-next.C:
+			// A path that drops packets reports no error, so the next attempt starts without waiting for one.
 			if len(relays) == 0 && !directFailed {
 				relays = chooseRelays(l.members(), l.self, to.Node)
 			}

@@ -73,10 +73,10 @@ func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 }
 
 // reencrypt returns the commands that seal with the current keys each record of a snapshot that only the old keys open, and a report of
-// the re-encrypted, unreadable and untested records. The commands also cancel the snapshot's invites, which may have been used or
-// cancelled since it was saved.
+// the re-encrypted, unreadable and untested records. The commands also cancel the snapshot's invites.
 func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Command, report RecordsReport) {
 	report.AdoptedOldKeyFile = k.adoptOld
+	// Cancel the snapshot's invites, because they may have been used or cancelled since it was saved.
 	edits = append(edits, &placement.DeleteRecords{Name: inviteRecordPrefix})
 	for _, r := range records {
 		if strings.HasPrefix(r.Name, inviteRecordPrefix+"/") {

@@ -150,8 +150,7 @@ func (l *Leader) raiseLevelIfAlone(ctx context.Context, term uint64) error {
 }
 
 // forgetNodes removes by force the nodes that have had no lease for Config.ForgetAfter, unless that is 0. It keeps revoked nodes, and keeps
-// dead voters while fewer than minLiveVoters voters are live. The table records when a lease ended, so a new leader does not start counting
-// from zero, but waits only for minAbsentSweeps sweeps.
+// dead voters while fewer than minLiveVoters voters are live.
 func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	if s.cfg.ForgetAfter == 0 {
 		return nil
@@ -168,6 +167,7 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 		info, _ := s.table.NodeInfo(node)
 		ended := since[node]
 		if info.Ended > 0 {
+			// The table records when the lease ended, so a new leader does not count from zero. It only waits for minAbsentSweeps sweeps.
 			ended = time.Unix(info.Ended, 0)
 		}
 		keep := voter && liveVoters < minLiveVoters || info.Revoked // removing a revoked node would let it join again

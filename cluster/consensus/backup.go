@@ -125,6 +125,7 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	}
 
 	want := sum.Sum(nil)
+	// Read the checksum from file, so that it is not hashed itself, and ask for one more byte to detect data after it.
 	got := make([]byte, len(want)+1)
 	if n, err := io.ReadFull(file, got); string(got[:n]) != string(want) || body.N != 0 {
 		return invalid("verify file", errors.Join(ErrCorrupt, err))

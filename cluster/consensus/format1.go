@@ -78,12 +78,13 @@ func (f *Format1) replayLog(r *Replica) error {
 }
 
 // Write stores the table and the servers as the first snapshot of the empty replica in cfg.Dir, and saves the old term. It raises the table
-// to the highest feature level, because no older node can be a member. It does nothing if the old replica was empty. Call it only once.
+// to the highest feature level. It does nothing if the old replica was empty. Call it only once.
 func (f *Format1) Write(cfg Config) error {
 	if f.Index == 0 {
 		return nil
 	}
 
+	// The highest feature level is safe at once, because no older node can be a member.
 	index := f.Index + 1
 	if _, err := f.table.Apply(index, placement.AppendEntry(nil, &placement.RaiseLevel{Level: placement.MaxLevel}), nil); err != nil {
 		return err

@@ -80,7 +80,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 
 // AppendEntries sends a request through the pipeline, and returns when the next request may follow. Raft then builds that request from all
 // entries that have arrived meanwhile. AppendEntries first waits while an answer is overdue, and fails if the pipeline has ended or the
-// follower is near now. It skips a needless request and returns a nil future, which is safe because raft takes futures only from Consumer.
+// follower is near now. It skips a needless request, and then returns a nil future.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	for p.isOverdue() && chans.Wait(p.ctx, p.answered) {
 	}
@@ -91,6 +91,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	}
 	if p.isNeedless(req) {
 		p.skip()
+		// A nil future is safe, because raft takes futures only from Consumer.
 		return nil, nil
 	}
 

@@ -191,6 +191,7 @@ func applyEntries(rf *raft.Raft, entries [][]byte, queued func()) (out commitRes
 	}
 
 	if rejected == len(futures) && rejected > 0 {
+		// ErrNotLeader promises that nothing was committed, which is certain only if Raft has rejected every entry.
 		return out, ErrNotLeader
 	}
 	return out, err

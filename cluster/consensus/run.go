@@ -126,6 +126,7 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 	r.mu.Lock()
 	r.closing = true
 	r.mu.Unlock()
+	// The goroutine below makes these two calls too. They are deferred for the case that it is stuck.
 	defer r.markStopped()
 	defer r.trans.Close()
 

@@ -162,6 +162,7 @@ func readBatch(b []byte) (out batch, ok bool) {
 		body = body[size:]
 	}
 
+	// The padding fills the batch up to the next multiple of batchAlign, which is a power of two.
 	out.padding = -(batchHeaderSize + n) & (batchAlign - 1)
 	out.size = batchHeaderSize + n + out.padding
 	return out, len(body) == 0

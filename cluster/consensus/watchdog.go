@@ -229,6 +229,7 @@ func (w *watchdog) takeOverIfStalled() {
 	leader, known := r.Leader()
 	isFollower := known && leader != r.cfg.ID
 	if index := r.LastIndex(); index != w.lastIndex || !isFollower || r.disk.stallDuration() > 0 {
+		// Restart the wait if entries arrive or none are expected, or if this replica's own stalled disk may be why its log does not grow.
 		w.lastIndex, w.waitingSince = index, time.Now()
 	}
 

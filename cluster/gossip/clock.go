@@ -76,8 +76,10 @@ func (c *clockCheck) update(now time.Time, peers []Member, log *slog.Logger) {
 	old := c.result()
 	limit := maxClockOffset
 	if old.Differs {
+		// A clock that differs must come back within a tighter limit, so that the verdict does not flap.
 		limit = goodClockOffset
 	}
+	// The added 0 is this node's own vote, so its clock is wrong only against a majority of all nodes. Of two nodes, neither is wrong.
 	next := Clock{Offset: median(leads), Wrong: median(append(leads, 0)).Abs() > limit}
 	next.Differs = next.Offset.Abs() > limit
 	c.latest.Store(&next)

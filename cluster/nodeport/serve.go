@@ -56,6 +56,7 @@ func (p *Port) acceptLoop(ctx context.Context, g *errgroup.Group) error {
 			p.stats.Accepted.Add(1)
 			retransmitOften(raw)
 			c := &Conn{raw: raw, source: sourceOf(raw), port: p}
+			// An address from which a member is connected is exempt from the strangers' limit, so strangers cannot evict its handshakes.
 			p.evict(p.handshakes.add(c, p.memberSources.Used(c.source) == 0))
 			g.Go(func() error {
 				p.serve(ctx, c)

@@ -94,6 +94,7 @@ func (m Method[Req, Resp]) send(ctx context.Context, c *Client, addr, nodeID str
 			return wrapNotSent(err)
 		}
 		err = conn.roundTrip(ctx, m.Name, body, out)
+		// errConnLost means that the connection broke before the request was sent, so a retry cannot run the handler twice.
 		if !errors.Is(err, errConnLost) || attempt == maxAttempts {
 			return err
 		}
@@ -167,6 +168,7 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 	case err == nil:
 		return readResponse(resp, out)
 	case !pending.tryCancel():
+		// Sending had started, so the handler may have run. In the cases below, tryCancel has ensured that the body is never sent.
 		return wrapUnknown(err)
 	case ctx.Err() != nil:
 		return wrapNotSent(ctx.Err())

@@ -195,6 +195,7 @@ func (c *clientConn) run(dial func(context.Context) (net.Conn, error)) error {
 	defer context.AfterFunc(c.ctx, func() { _ = conn.Close() })()
 
 	transport := &http.Transport{
+		// The connection is dialed and authenticated already, so the transport only adds HTTP/2, and the address below is a placeholder.
 		DialContext:            func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 		IdleConnTimeout:        idleTimeout,
 		MaxResponseHeaderBytes: maxHeaderBytes,
