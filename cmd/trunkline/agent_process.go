@@ -39,6 +39,7 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 			continue
 		}
 		if step.Flag.Group != nil && len(c.Command) == 0 {
+			// Of the agent's flags, only those for one process per room belong to a group.
 			return usageErrorf("--%s needs a command; add it after the URL, as in -- ./server --port {port}", step.Flag.Name)
 		}
 		given = append(given, step.Flag.Name)
@@ -61,9 +62,11 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 		ReadyPath: c.ReadyPath, ReportOutput: c.ReportOutput, RoomMemory: int64(c.RoomMemory), StdinOpen: c.StdinOpen,
 	}
 	if slices.Contains(given, "starts-per-minute") {
+		// Pass the value only if the user gave it, because a limit that is set also counts creates against their address.
 		cfg.Process.StartsPerMinute = c.StartsPerMinute
 	}
 	if slices.Contains(given, "finish-within") {
+		// The flag's default is meant for requests. Running rooms get time to finish only if the user asks for it.
 		cfg.Process.FinishWithin = c.FinishWithin.Duration()
 	}
 	return nil

@@ -265,6 +265,7 @@ func (c *appKeyCommand) Run(ctx context.Context, w *cli) error {
 
 	secret, err := c.findSecret(ctx, w, file)
 	if err != nil && file.Raw != file.Text {
+		// No node could tell whether an app has the file's raw bytes as its secret, so use the cleaned text, with a warning.
 		file.warnOfCleanUse(w)
 	}
 

@@ -72,6 +72,7 @@ func (c *drainCommand) drainNode(ctx context.Context, w *cli, client *admin.Clie
 	}
 
 	d := &nodeDrain{client: client, progress: w.stderr, node: c.Name}
+	// A failed step leaves its error in d.err, and all later steps then do nothing.
 	d.step(ctx, admin.NodeDrainRequest{Cancel: c.Cancel, DryRun: c.DryRun})
 	switch {
 	case d.err != nil:

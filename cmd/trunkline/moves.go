@@ -144,6 +144,7 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, c
 			if err != nil {
 				failure, answered := errors.AsType[*admin.Failure](err)
 				p.Error = p.describeError(err)
+				// Without an answer, or with status 503, the node may have begun the move, so the room may have left its backend.
 				p.attempted = !answered || failure.Status == http.StatusServiceUnavailable
 				report.Left = append(report.Left, p)
 			} else {
@@ -234,6 +235,7 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 	}
 
 	report := c.runPlan(ctx, w, client, "drain", plan)
+	// List the rooms again, because some may have ended or arrived during the drain.
 	if rooms, err = roomsByBackend(ctx, client, backend.App); err != nil {
 		return err
 	}
@@ -309,6 +311,7 @@ func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) []pl
 		shares = append(shares, share)
 
 		if !takesRooms(b) {
+			// This backend is left out of the balancing, but planReturns may still bring its rooms home.
 			continue
 		}
 		key := [3]string{b.App, b.Region, b.Version}

@@ -81,6 +81,7 @@ func homeShare(shares []*backendShare, r admin.Room, from admin.Backend) *backen
 		if !isAtHome || !takesRooms(b) {
 			continue
 		}
+		// Load is in thousandths of the backend's capacity.
 		isFull := s.utilization(1) > 1 || b.Load >= 1000
 		if isFull {
 			continue

@@ -43,6 +43,7 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 
+	// The warnings are deferred, so that they appear below the result.
 	defer warnOfMissingCertificate(w, route)
 	needsRoomTokens := strings.HasPrefix(route.Host, "*.") && route.Login == admin.LoginToken
 	if needsRoomTokens {

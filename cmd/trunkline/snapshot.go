@@ -248,6 +248,7 @@ func (c *recoverCommand) Run(w *cli) error {
 	warning := fmt.Sprintf("This makes %s the only voter. Changes after index %d are lost. Recover only the voter with the highest term, and then the highest index. The other nodes must rejoin.", found.Node, found.Index)
 	if err := c.confirm(w, warning, "its name", found.Node); err != nil {
 		if c.JSON {
+			// With --json, the dry run's report was held back so that the output is one document. No other report follows now.
 			err = errors.Join(err, printJSON(w.stdout, found))
 		}
 		return err

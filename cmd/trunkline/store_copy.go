@@ -64,6 +64,7 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 		return adviseOnLocation(ctx, source, err)
 	}
 
+	// Do this after a failed copy too, because backends could not read the files that root has written so far.
 	err = errors.Join(err, returnToOwner(target))
 	if c.Move {
 		err = errors.Join(err, returnToOwner(source))

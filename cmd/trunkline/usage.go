@@ -90,6 +90,7 @@ func (c *usageCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 		write = writeUsageSummary
 	}
 	if len(q.Metrics) == 0 {
+		// summaryQuery has found no metric that can be grouped by the label in --by.
 		return usageErrorf("no metric has the label %.64q; see 'trunkline usage --help'", c.By)
 	}
 

@@ -114,6 +114,7 @@ func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 		return err
 	}
 
+	// Look for data before it is deleted, so that an ID without any data can be reported as an error afterwards.
 	found := mayHaveData(ctx, client, app, c.User)
 	result, err := client.DeleteUser(ctx, app, c.User)
 	if err != nil {

@@ -37,8 +37,7 @@ type client struct {
 }
 
 // countReply classifies a backend's reply as out of order, repeated or new. Unless it is out of order, it becomes the latest reply, and a
-// changed epoch counts as a move of the room. For a new reply, it also updates the client's longest wait and its count of lost replies. A
-// room's next backend may repeat the replies to messages that were not committed.
+// changed epoch counts as a move of the room. For a new reply, it also updates the client's longest wait and its count of lost replies.
 func (c *client) countReply(r reply, now time.Time) {
 	isStray := r.Number > c.Sent
 	isBehind := r.Epoch < c.latest.Epoch || r.Epoch == c.latest.Epoch && r.Number <= c.latest.Number
@@ -58,6 +57,7 @@ func (c *client) countReply(r reply, now time.Time) {
 	c.latest = r
 
 	if r.Number <= c.answered {
+		// A room's next backend may repeat the replies to messages that were not committed.
 		c.RepliesRepeated++
 		return
 	}
@@ -139,6 +139,7 @@ func (cl *cluster) startClient(ctx context.Context, id int, cfg sdk.ClientConfig
 	c := &client{room: cfg.Room}
 	nodeByAddr := map[string]*node{}
 	cl.withLock(func() { cl.clients = append(cl.clients, c) })
+	// Each client tries the nodes in order from a different first one, which spreads the clients evenly over the nodes.
 	for i := range nodeCount {
 		n := cl.nodes[(id+i)%nodeCount]
 		cfg.Addrs = append(cfg.Addrs, "ws://"+n.Client)

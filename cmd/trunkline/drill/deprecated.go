@@ -105,6 +105,7 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 		case <-v.Done():
 		case <-watching.Done():
 		}
+		// The victim may still have answered earlier messages, so only a reply to one that is sent after its death shows a recovery.
 		cl.eachClient(func(c *client) { watched[c].before.Sent = c.Sent })
 
 		look := func(c *client) {

@@ -98,6 +98,7 @@ func (cl *cluster) kill(ctx context.Context, role string) error {
 	err = cl.sleep(ctx, cl.After)
 	cl.eachClient(func(c *client) {
 		if len(c.sendTimes) > 0 {
+			// A message that is still unanswered counts with the time that it has waited so far.
 			c.longestWait = max(c.longestWait, time.Since(c.sendTimes[0]))
 		}
 		if affected[c] {

@@ -41,6 +41,7 @@ func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
 			deadline = time.Now().Add(stuckTime)
 		}
 
+		// Record the rooms that have run on a new backend, so that checkReturnedRooms can test whether the old backends still load them.
 		for _, room := range rooms {
 			r.trials.noteVisitor(room.Room)
 		}

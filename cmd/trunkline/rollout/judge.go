@@ -116,6 +116,7 @@ func (j *judge) weigh(ctx context.Context, failure *Failure, movedIn uint64) err
 	}
 	handlers, err := j.failuresOnOld(ctx, failure.Room, failure.Handler, movedIn)
 	if err != nil {
+		// The old backends could not be asked, so nothing excuses the room's failure, and that failure is what ends the rollout.
 		return cmp.Or(ctx.Err(), error(failure))
 	}
 

@@ -129,6 +129,7 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	}
 
 	cfg.Progress(fmt.Sprintf("%v; bringing the rooms back", err))
+	// The rooms must come back after an interrupt too, so the way back ignores the end of ctx.
 	left, backErr := r.bringBack(context.WithoutCancel(ctx))
 	report.Left = left
 	if loadErr := r.checkReturnedRooms(context.WithoutCancel(ctx)); loadErr != nil {
@@ -244,6 +245,7 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 		return nil, err
 	}
 
+	// Open the new backends before the old ones are drained, so that some backend takes new rooms at all times.
 	if err := r.cluster.setDraining(ctx, r.fleet.new, false); err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
 	for i := range max(len(sample.Rooms), len(backends)) { // each backend gets at least one
 		group.Go(func() error {
 			hasPassed, err := r.checkStoredRoom(ctx, backends[i%len(backends)], sample.Rooms[i%len(sample.Rooms)])
+			// With more backends than rooms, some rooms are checked again, but each counts only once.
 			if hasPassed && i < len(sample.Rooms) {
 				passed.Add(1)
 			}
@@ -53,7 +54,7 @@ func (r *rollout) checkStoredRooms(ctx context.Context) (int, error) {
 
 // checkStoredRoom has a new backend run a copy of a stored room, and reports whether the copy has passed. If the copy fails, the judge
 // decides whether that ends the rollout. For a room that is already on a new backend, the judge weighs its recent failures instead. Other
-// running rooms are skipped, because the copy could disturb what the room holds outside the store, such as a lock.
+// running rooms are skipped.
 func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id string) (hasPassed bool, err error) {
 	why, err := r.cluster.explain(ctx, id)
 	if err != nil || r.fleet.needsOldVersion(why.Room) || r.judge.isFailing(why.Room) {
@@ -64,6 +65,7 @@ func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id strin
 		return false, r.judge.weighHistory(ctx, why, 0, 0)
 	}
 	if isPlaced(why.Room) {
+		// A copy of a running room could disturb what the room holds outside the store, such as a lock.
 		return false, nil
 	}
 
@@ -81,6 +83,7 @@ func (r *rollout) checkStoredRoom(ctx context.Context, b admin.Backend, id strin
 			"whether they do too", b.BackendName, label(id, failure.Name)))
 		return false, nil
 	case result.Outcome == admin.CheckHindered && !r.passesOnOld(ctx, id):
+		// A copy may not make such a fetch, which may be why it failed. The failure counts only if an old backend's copy passes.
 		r.Progress(fmt.Sprintf("warning: the stored room %s is not checked, because its copy fails after a fetch that is no GET or HEAD; "+
 			"skip that fetch if the room's epoch is 0", label(id, failure.Name)))
 		return false, nil

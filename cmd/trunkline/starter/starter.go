@@ -46,6 +46,7 @@ func Write(dir string, template Template, manager Manager) error {
 	}
 
 	if err != nil {
+		// Remove only the project's own files, because dir may have had others before, such as .git or a .gitignore.
 		sharedNames, _ := fs.Glob(withoutGitignore{shared}, "*")
 		ownNames, _ := fs.Glob(own, "*")
 		for _, name := range slices.Concat(sharedNames, ownNames, []string{"vendor", pnpmSettingsFile, secretsFile}) {

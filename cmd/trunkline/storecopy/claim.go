@@ -42,6 +42,7 @@ func (p *place) claim(ctx context.Context, source *place) (err error) {
 		return err
 	}
 
+	// mark keeps an existing file and returns its content, so this detects both an earlier and a concurrent copy of another store.
 	found, err := p.mark(ctx, copyOfFile, formatID(origin))
 	if err != nil {
 		return err

@@ -37,14 +37,13 @@ func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
 	return rooms.update(ctx, CatchingUp, ids)
 }
 
-// freezeAll closes the source and freezes its rooms, so that no backend can commit there any more. It returns the rooms' IDs.
-//
-// A running backend accepts a changed store/id while it finds one of its rooms intact, and may then store new rooms. So freezeAll
-// repeats until it has changed that file at a time when all rooms were already frozen, which the listing after the change proves. It fails
-// after maxClosingRounds rounds.
+// freezeAll closes the source and freezes its rooms, so that no backend can commit there any more. It returns the rooms' IDs, and fails if
+// new rooms still appear after maxClosingRounds rounds.
 func freezeAll(ctx context.Context, source *place, passes passes) ([]wire.RoomID, error) {
 	var frozen []wire.RoomID
 	for range maxClosingRounds {
+		// Close the source in every round. A running backend accepts a changed store/id while it finds one of its rooms intact, and may
+		// then store new rooms.
 		if err := source.close(ctx, closedSource); err != nil {
 			return nil, err
 		}
@@ -54,6 +53,7 @@ func freezeAll(ctx context.Context, source *place, passes passes) ([]wire.RoomID
 		}
 		left := without(ids, frozen)
 		if len(left) == 0 {
+			// The listing proves that all rooms were already frozen when store/id changed, so no backend can accept that change.
 			return ids, nil
 		}
 

@@ -72,12 +72,13 @@ func (m *mirror) update(ctx context.Context, name Pass, ids []wire.RoomID) error
 }
 
 // dropRoom deletes the target's files of a room that the source lacks, and a backup's recorded count of rooms, which would be too high.
-// It fails if the room has content, so that a source that was emptied by mistake does not empty its backup too.
+// It fails if the room has content.
 func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 	found, err := store.ReadSnapshot(ctx, m.target, id)
 	if err != nil && !errors.Is(err, store.ErrNoRoom) {
 		return fmt.Errorf("look at a room that only the target has: %w", err)
 	} else if found.HasContent {
+		// Keep the room, so that a source that was emptied by mistake does not empty its backup too.
 		return fmt.Errorf("the target has other rooms, such as %v; remove its folder %s if the source has lost it on purpose, or %s",
 			id, found.Folder, useEmptyTarget)
 	}

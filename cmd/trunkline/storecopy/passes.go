@@ -34,6 +34,7 @@ func (p passes) run(ctx context.Context, name Pass, ids []wire.RoomID, visit fun
 	group.SetLimit(p.parallel)
 
 	for _, id := range ids {
+		// A room's size is known only after it is read, so reserve memory for the size of the largest recent room.
 		share := state.expectedSize()
 		if memory.Acquire(groupCtx, share) != nil {
 			break

@@ -135,8 +135,7 @@ func (c Copy) isCopied(source, target *place) bool {
 }
 
 // fill copies the rooms into a claimed target, and marks it as complete. For a backup, it then records the number of rooms. A move closes
-// the source only now, so that a faulty target or a damaged room stops no game, and copies the last changes. Finally, a move opens the
-// target with the source's ID, and a restore with a new one.
+// the source and copies the last changes. Finally, a move opens the target with the source's ID, and a restore with a new one.
 func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID) (Result, error) {
 	rooms := newMirror(source, target, passes{c.Parallel, c.OnProgress})
 	if err := rooms.update(ctx, Copying, ids); err != nil {
@@ -156,6 +155,7 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 
 	id := newID(source.origin())
 	if c.Mode == Move {
+		// Close the source only after a complete first copy, so that a faulty target or a damaged room stops no game.
 		if err := c.handOver(ctx, rooms); err != nil {
 			return Result{}, fmt.Errorf("%w\nThe source may already be closed to backends, so repeat the command to finish the move", err)
 		}
