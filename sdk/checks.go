@@ -40,6 +40,7 @@ func (att *attachment) answerCheck(q tunnel.AskCheck) {
 			defer cancel()
 			answer(check(ctx))
 		})
+		// Cancel the check if the tunnel ends first, because its answer could no longer reach the node.
 		att.b.workers.Go(func() {
 			defer cancel()
 			select {

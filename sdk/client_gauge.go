@@ -70,6 +70,7 @@ func (s *gaugeSet) read(ctx context.Context, targets []nodeTarget) []probeResult
 func (s *gaugeSet) acquire(target nodeTarget) *nodeGauge {
 	key := gaugeKey{target: target, tls: s.cfg.TLS, roots: s.cfg.RootCAs}
 	if s.cfg.Dial != nil {
+		// Functions cannot be compared, so a client with its own Dial gets a key that no other client shares.
 		key.dialer = s.dialer
 	}
 	if g := s.used[key]; g != nil {

@@ -248,6 +248,7 @@ func (j *joiner) handshake(conn *connection, token string) error {
 	case wire.Close:
 		return &CloseError{Code: f.Code, Reason: string(f.Payload)}
 	case wire.Connected:
+		// Check the node's hello only here, so that a refusal reaches the caller with its own code and reason.
 		if err := ours.Check(theirs); err != nil {
 			return err
 		}

@@ -120,6 +120,7 @@ func (h *nearerFinder) search(ctx context.Context, conn *connection) *connection
 
 		h.cfg.Log.Debug("staying at "+conn.addr+", although another node is nearer", "err", err)
 		h.returnWait.SetBack()
+		// Record the target as not ready, so that it must stay ready for a whole new wait before the next trial.
 		survey.Record(time.Now(), target, false, 0)
 		wait = h.drawWait()
 	}

@@ -163,6 +163,7 @@ func (q *sendQueue) resendFrom(seq uint64) bool {
 // flush asks the backend for an acknowledgement, and waits until the messages added so far are completed, which means acknowledged or
 // reported lost. It returns ErrGone if the queue stops first, and ctx's error if ctx ends first.
 func (q *sendQueue) flush(ctx context.Context) error {
+	// A sync.Cond cannot wait for a context, so wake the loop below when ctx ends. The lock keeps that wake-up from being missed.
 	stop := context.AfterFunc(ctx, func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()

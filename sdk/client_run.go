@@ -183,6 +183,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	}
 
 	close(ended)
+	// Close the transport before waiting for the goroutines, which may be blocked in a write or a read of datagrams.
 	t.Close()
 	wg.Wait()
 	c.queue.detach()

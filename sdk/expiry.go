@@ -99,6 +99,7 @@ func (e *expiry) check(use roomUse) (expired bool) {
 
 	idle := time.Since(e.lastUsed)
 	if !unwanted && e.releaseAfter == 0 {
+		// Without ReleaseAfter, a commit also counts as a use, so a room that keeps changing stays in memory.
 		idle = min(idle, time.Since(use.writtenAt))
 	}
 	if left := e.limit() - idle; left > 0 && !unwanted {

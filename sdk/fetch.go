@@ -87,6 +87,7 @@ func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, e
 		return nil, err
 	}
 	out.URL.RawQuery = req.URL.RawQuery
+	// req may come from an HTTP server. Its Host would override the node's, and http.Client refuses a request with a RequestURI.
 	out.Host = ""
 	out.RequestURI = ""
 

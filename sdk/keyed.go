@@ -35,6 +35,8 @@ func (q *request) keyEntry() (entry store.Request, keyed bool) {
 	}
 	var authorization, cookie, addr []byte
 	if q.has(wire.RequestAnonymous) {
+		// Anonymous callers have no user ID, so their credentials, or else their address, tell them apart in the budget for keys. The
+		// credentials also enter the fingerprint, so that a caller with other credentials cannot replay the response.
 		authorization = joinValues(q.head.Headers, "Authorization")
 		cookie = joinValues(q.head.Headers, "Cookie")
 		if len(authorization)+len(cookie) == 0 {

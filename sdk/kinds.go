@@ -132,6 +132,7 @@ func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte
 	if err != nil {
 		return nil, err
 	}
+	// Fix the name before it selects the kind, so that a caller who arrives later cannot change it unchecked.
 	r.name.settle(r.name.get())
 
 	var k *kind

@@ -94,6 +94,7 @@ func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []s
 		q.pause = 0
 	}
 	if answer.Outcome != wire.PostHandled {
+		// The outcome belongs to the last finished post only. The posts before it were handled, or are duplicates.
 		confirmed = q.take(finished - 1)
 		q.fail(reasonOfOutcome[answer.Outcome], detail)
 		return confirmed, ""

@@ -168,6 +168,7 @@ func (p *postReceiver) handle(b *incomingBatch, post *wire.BatchedPost) (finishe
 	}
 
 	p.trace.begin(wire.HandlerPost, b.client, counter)
+	// Announcing the handler can block, and the backend may have lost the room meanwhile.
 	if !p.inPhase(phaseActive) {
 		return false
 	}
@@ -214,6 +215,7 @@ func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (fi
 	case err == nil:
 		p.record(b, post, wire.PostHandled, "")
 	case isRefusal && refusal.Code >= 4100 && refusal.Code < 4400:
+		// With these codes, the handler asks for a later try. The post stays unfinished, so its sender repeats it.
 		p.expect(b, post)
 		b.answer.Detail = refusal.Reason
 		return false

@@ -111,6 +111,7 @@ func (x *rehearsal) load() {
 		return
 	}
 
+	// Replace Handlers.Error in a copy of the kind, so that each failure fails the rehearsal, and real rooms keep their handler.
 	watched := *r.kind.Load()
 	watched.Error = x.noteFailure
 	r.kind.Store(&watched)

@@ -40,6 +40,7 @@ func (c *connector) awaitReplacement(ctx context.Context, old *attachment, retry
 			addr := retry.Rotate()
 			next, keepOld, err := c.tryReplacement(ctx, old, addr, retry, old.tun.MustProbe())
 			if errors.Is(err, tunnel.ErrNoProbes) {
+				// The node runs, but is too old to answer a probe, so register there without one.
 				next, keepOld, err = c.tryReplacement(ctx, old, addr, retry, false)
 			}
 			if err != nil && ctx.Err() == nil {

@@ -286,6 +286,7 @@ func (q *request) respondDetached() {
 			q.awaitCommit() // without the commit, the repeated request counts as a duplicate
 			q.end(wire.CodeUnhandled)
 		case p == nil, p == ErrUnhandled, p == http.ErrAbortHandler:
+			// p is nil after runtime.Goexit. An unhandled request cannot be repeated once its response has begun or its body was read.
 			q.end(wire.CodeInternal)
 		default:
 			(&caughtPanic{p, debug.Stack()}).log(&q.room.roomEnv, "a detached request")
@@ -314,6 +315,7 @@ func (q *request) respondDetached() {
 		}
 		q.detached()
 		if meansTryLater(w.status) {
+			// The status asks the caller to try again, and with the key kept, that try would count as a duplicate.
 			q.forgetKey()
 		}
 	}

@@ -95,6 +95,7 @@ func (w *responseWriter) WriteHeader(status int) {
 	w.lines = make(headerLines, 0, 128)
 	_ = w.header.WriteSubset(&w.lines, droppedHeaders) // headerLines cannot fail
 	if w.isHead || !w.allowsBody() {
+		// A response without a body has no trailers either.
 		w.extras.limit = 0
 	}
 	w.extras.announce(w.header, &w.lines)
@@ -257,6 +258,7 @@ func (w *responseWriter) send(last bool) error {
 		rest = nil
 	}
 	if cap(w.body) > 2*wire.MaxFragment {
+		// Drop a large buffer instead of reusing it, so that a long stream does not hold the memory of its largest write.
 		w.body = nil
 	}
 
@@ -276,6 +278,7 @@ func (w *responseWriter) send(last bool) error {
 	}
 
 	if len(message) == 0 && !last {
+		// There is nothing to send, and an empty message would announce trailers.
 		return w.out.ctx.Err()
 	}
 	return w.out.send(message, last)

@@ -180,6 +180,7 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 		}
 
 		if unreliable {
+			// The node's broadcast misses a session whose Join handler is still running, so that session gets its own copy.
 			if s := r.sessions.joining; s != nil && s != except && !s.joined && s.isPresent() {
 				s.sendLocked(data, true)
 			}

@@ -42,6 +42,7 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 	case evClose:
 		e.session.handleClose(e)
 	case evExpireSession:
+		// If binds has changed, the client has resumed the session since the wait began, so the session stays.
 		e.session.remove(func() bool { return e.session.binds != e.seq })
 	case evRepeat:
 		e.session.resend(e)

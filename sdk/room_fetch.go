@@ -80,6 +80,7 @@ func (f fetcher) roundTrip(target string, req *http.Request) (*http.Response, er
 	case !att.tun.Supports(wire.MoreFetch):
 		return nil, errNodeLacksFetch
 	case f.epoch == 0 && string(q.Method) != http.MethodGet && string(q.Method) != http.MethodHead:
+		// Epoch 0 marks a rollout's copy of a room, which must have no effect. The flag tells the rollout why its handler may fail.
 		f.b.isHindered.Store(true)
 		return nil, errCopyOnlyReads
 	}

@@ -181,6 +181,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		return err
 	}
 	if loading && r.stored != nil && state.Content == nil {
+		// The store lacks the room, and a caller may have made up its name. It counts as unwanted until it accepts a caller.
 		r.expiry.markNew()
 		r.startExpiry()
 	}
@@ -236,6 +237,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 		return err
 	}
 	if loading && r.commits.Saved() != nil && !r.deletion.isAsked() {
+		// The store has the room already, so it needs no first commit.
 		return nil
 	}
 

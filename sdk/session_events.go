@@ -359,6 +359,7 @@ func (s *Session) remove(resumed func() bool) {
 		r.expiry.lastUsed = time.Now()
 	}
 	if s.lastHandled > 0 || s.joined {
+		// Remember the last handled message, so that the room drops duplicates and reports gaps if the client rejoins.
 		r.sessions.ended.add(endedSession{client: s.client, conn: s.conn, lastHandled: s.lastHandled})
 	}
 	s.left = true

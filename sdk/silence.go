@@ -134,6 +134,7 @@ func (w *silenceWatch) tick() (silent bool) {
 	heard := w.heard.Swap(false)
 	switch {
 	case heard || !w.reading.Load():
+		// A reader that is busy with a callback cannot hear the node, so that time does not count as silence.
 		w.answerIn = 0
 	case w.answerIn == 0:
 		w.answerIn = answerTimeout + w.ping()

@@ -93,6 +93,7 @@ func (u *upload) add(message []byte) error {
 	defer u.mu.Unlock()
 	switch {
 	case u.err != nil:
+		// Nothing more can be read from the body, so drop the part. It is no fault of the node's.
 		return nil
 	case u.complete, len(message) == 0, message[0] > wire.BodyEnd:
 		return errInvalidPart

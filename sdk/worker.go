@@ -47,6 +47,7 @@ func (w *worker) postLocked(e event) bool {
 
 func (w *worker) drainInbox() {
 	if w.previousFinished != nil {
+		// The previous room with this ID may still be leaving. Wait until its handler Gone has returned, so that the two never overlap.
 		endStall := w.beginStall(&stallPrevious)
 		<-w.previousFinished
 		endStall()

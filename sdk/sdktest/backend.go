@@ -82,6 +82,7 @@ func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) er
 }
 
 func (b *backend) configure(cfg sdk.BackendConfig) sdk.BackendConfig {
+	// The backend must know no way to the node but the relay, because a crash is simulated by cutting the relay.
 	cfg.Addrs = []string{b.relay.Addr().String()}
 	cfg.FixedAddrs = true
 	cfg.Plain = true

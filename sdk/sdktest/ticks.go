@@ -46,6 +46,7 @@ func (a *App) Tick(room string, n int) (ticks int) {
 	}
 
 	if loaded.Context().Err() == nil {
+		// An empty Do waits until the ticks' changes are committed. It is skipped if the room has left, because it would reload the room.
 		a.Do(room, func(*sdk.Room) {})
 	} else {
 		a.journal.until(fmt.Sprintf("room %q to leave", room), func() bool { return b.goneRooms[loaded] })

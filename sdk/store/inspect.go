@@ -94,6 +94,7 @@ func listRooms(ctx context.Context, bucket Bucket) (ids []wire.RoomID, err error
 		slices.Sort(ids)
 		return slices.Compact(ids), nil
 	}
+	// There are no rooms. The file with the store's ID tells an empty store from a bucket that no backend has used.
 	_, err = bucket.Read(ctx, idFolder, idName)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrNoStore
@@ -230,6 +231,7 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 	}
 	room := storedRoom{Room{Epoch: r.epoch}, number, r, file}
 	if r.kind == kindSeal && r.base == 0 {
+		// A seal without a base means that the room has no state. Only its content tells a deleted room from one without a commit.
 		room.Deleted = string(r.state.Content) == tombstoneContent
 		room.Name = r.state.Outbox.Name // a deleted room has a name and a kind only with unsent posts
 		room.Kind = r.state.Kind

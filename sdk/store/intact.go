@@ -8,10 +8,7 @@ import (
 )
 
 // IntactEpoch returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the
-// bucket has no such room. It only reads.
-//
-// It also returns 0 if the only record of that epoch is one commit, without the record that [Open] writes. A commit leaves such a record
-// in the empty directory below a mount that has just been lost.
+// bucket has no such room, or if the only record of that epoch is one commit. It only reads.
 func IntactEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch, error) {
 	folder := folderName(id)
 	room, _, err := readNewest(ctx, bucket, folder)
@@ -32,6 +29,8 @@ func IntactEpoch(ctx context.Context, bucket Bucket, id wire.RoomID) (wire.Epoch
 		if err != nil || r.epoch != room.Epoch {
 			continue
 		}
+		// One commit without the seal that Open writes proves nothing. A commit leaves such a record in the empty directory below a mount
+		// that has just been lost.
 		if r.kind == kindSeal || states > 0 {
 			return room.Epoch, nil
 		}

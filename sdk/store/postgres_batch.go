@@ -152,6 +152,7 @@ func (p Postgres) send(ctx context.Context, take func() []member) {
 		hadTurn = true
 		ctx, cancel := withDefaultDeadline(ctx)
 		defer cancel()
+		// Wait briefly for calls that are made at the same moment. They would otherwise need another connection, which may be slow to open.
 		time.Sleep(queueOf(p.DB).gatherTime())
 
 		var calls []call
@@ -169,6 +170,7 @@ func (p Postgres) send(ctx context.Context, take func() []member) {
 		return err
 	})
 	if !hadTurn {
+		// The wait for a connection has failed, so take the calls now in order to give their callers the error.
 		members = take()
 	}
 

@@ -89,6 +89,7 @@ func (p Postgres) execute(ctx context.Context, calls []call) ([]answer, error) {
 
 	answers := make([]answer, len(calls))
 	for _, row := range rows {
+		// Each row begins with the number of its call, counted from 1. The number is negated if a file is too large for a shared statement.
 		var number int
 		if len(row) >= 4 {
 			number = int(int32(binary.BigEndian.Uint32(row)))

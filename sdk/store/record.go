@@ -101,6 +101,7 @@ func (r record) encode() []byte {
 	sections := r.state.sectionsSize()
 	version := magic
 	if sections > 0 {
+		// Only a record with sections gets the newer version, so that older SDKs can read all others.
 		version = magicSections
 	}
 

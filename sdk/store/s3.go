@@ -134,6 +134,7 @@ func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folde
 		case page.NextContinuationToken != "":
 			query = url.Values{"continuation-token": {page.NextContinuationToken}}
 		case len(page.Keys) > 0:
+			// The server has truncated the listing without a token, so continue after its last key.
 			query = url.Values{"start-after": {page.Keys[len(page.Keys)-1]}}
 		}
 	}

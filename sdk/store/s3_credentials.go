@@ -58,6 +58,7 @@ func (c *CredentialsCache) get(ctx context.Context) (Credentials, error) {
 		return Credentials{}, ctx.Err()
 	}
 
+	// Look at the credentials only now, because the caller that had the turn before may have refreshed them.
 	old := c.current.Load()
 	if old.lastFor(refreshMargin) {
 		return *old, nil
@@ -71,6 +72,7 @@ func (c *CredentialsCache) get(ctx context.Context) (Credentials, error) {
 	if err == nil {
 		c.current.Store(&fresh)
 	} else if old.lastFor(0) {
+		// The refresh begins refreshMargin before the expiry, so the old credentials still work after this failure.
 		return *old, nil
 	}
 	return fresh, err

@@ -101,6 +101,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		case !responded:
 			return nil, err
 		case status.isTemporary():
+			// A server that fails with 5xx may have executed the request, unless it has only throttled it with SlowDown.
 			r.mayHaveSucceeded = r.mayHaveSucceeded || status.status >= 500 && status.code != "SlowDown"
 			pause += status.retryAfter
 		case status.rejectsCredentials() && r.bucket.Credentials != nil && !refreshed:

@@ -195,9 +195,12 @@ func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 		needless := !wrote && rooms() == 0
 		wasIdle := m.idle.Swap(needless)
 		if needless {
+			// Skip the check of a healthy backend without rooms, so that its database can sleep.
 			continue
 		}
 
+		// An idle backend has not checked its store lately, so it becomes Degraded if this check is slow. That keeps the rooms of other
+		// backends from moving here while the store hangs for all.
 		m.health.setDoubt(wasIdle && requested)
 		start := time.Now()
 		err := m.check(ctx, wrote)

@@ -148,6 +148,7 @@ func (n *Nodes[T]) Dial(ctx context.Context, addr string) Result[T] {
 		case own = <-result:
 		case found, ok := <-searched:
 			if ok {
+				// A learned node has answered first. The dial of addr may still succeed, so wait for it and close its connection.
 				cancel()
 				(<-result).Discard()
 				return found
@@ -327,6 +328,7 @@ func (n *Nodes[T]) dialAny(ctx context.Context, origin string, addrs []netip.Add
 			pending--
 		case <-time.After(stagger):
 			if next == avoided {
+				// The other addresses have had their head start, so stop holding back the avoided ones.
 				avoided = -1
 			}
 		case <-ctx.Done():
