@@ -47,6 +47,7 @@ func (c *DevConfig) checkNodes() error {
 		return errors.New("--nodes and --join are mutually exclusive; remove one of them")
 	}
 
+	// The nodes share each port number and differ in their loopback address, so a flag can name no other host and no random port.
 	for _, l := range c.listenFlags() {
 		if host, port, _ := net.SplitHostPort(l.addr); host != "" && host != "localhost" || port == "0" {
 			return fmt.Errorf("invalid %s %q: --nodes requires a fixed port on localhost; use :PORT with a nonzero port", l.flag, l.addr)

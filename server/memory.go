@@ -24,8 +24,10 @@ func (s *Config) bufferMemory() int64 {
 // memoryLimit returns the minimum of GOMEMLIMIT, physical memory and the cgroup limits, or 0 if all are unknown. It resolves
 // /proc and /sys relative to root, which tests can replace.
 func memoryLimit(root string) int64 {
+	// A negative argument only reads the runtime's limit, which is math.MaxInt64 without GOMEMLIMIT.
 	limit := debug.SetMemoryLimit(-1)
 
+	// Read the limits of cgroup v2 and v1 at the root, and that of the process's own v2 group, which is on the line "0::PATH".
 	files := []string{"sys/fs/cgroup/memory.max", "sys/fs/cgroup/memory/memory.limit_in_bytes"}
 	own, _ := os.ReadFile(path.Join(root, "proc/self/cgroup"))
 	if _, group, ok := bytes.Cut(own, []byte("0::")); ok {

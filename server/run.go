@@ -105,6 +105,7 @@ func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested b
 	for {
 		started := time.Now()
 		stopRequested, err := runOnce()
+		// A stuck component or replica may still write to the node's files, so the node must not restart beside it.
 		hasRemains := errors.Is(err, errStuck) || errors.Is(err, cluster.ErrStuck)
 		if stopRequested || hasRemains || !errors.Is(err, cluster.ErrLeaseOver) || ctx.Err() != nil {
 			return err
@@ -201,6 +202,7 @@ func (r runner) shutdownOrForce(ctx context.Context, shutdown func(drainCtx cont
 			return signaled, fmt.Errorf("stop the node: %w", errStuck)
 		case <-r.proc.Stop:
 			signaled = true
+			// Supervisors often signal both the process and its group, and that duplicate must not force the shutdown.
 			if time.Since(started) >= duplicateSignalWindow {
 				force()
 			}

@@ -190,6 +190,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodLive.Answer(a.overview.reportLive),
 	)...)
 
+	// Set the flag last, because the routes that it enables use the handlers above without a lock.
 	a.joined.Store(true)
 }
 

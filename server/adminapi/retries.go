@@ -65,8 +65,7 @@ func (h *roomHandler) explainRetries(r *http.Request, app wire.AppID, id wire.Ro
 }
 
 // giveUpPosts makes a room abandon its first stuck post to one target, or all of them if the request says so, and returns their count and
-// what the room still retries. It first asks the room for the numbers of these posts, so that a repeated request to the room abandons no
-// additional post.
+// what the room still retries.
 func (h *roomHandler) giveUpPosts(r *http.Request) (any, error) {
 	f, err := h.findRoomWithHistory(r)
 	if err != nil {
@@ -87,6 +86,7 @@ func (h *roomHandler) giveUpPosts(r *http.Request) (any, error) {
 
 	ctx, cancel := context.WithTimeout(r.Context(), giveUpTimeout)
 	defer cancel()
+	// Ask for the numbers of the posts first, and give up by number, so that a repeated request to the room abandons no additional post.
 	before, err := h.askRoom(ctx, f.App, id, wire.WaitingHead())
 	if err != nil {
 		return nil, admin.Unavailable.Errorf("ask room %.64q for its posts: %v", f.Room, err)

@@ -110,6 +110,7 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 		var from wire.RoomID
 		switch order := bytes.Compare(app[:], page.app[:]); {
 		case order < 0, order == 0 && page.room == math.MaxUint64:
+			// Earlier pages have covered this app. After the highest room ID, page.room + 1 would wrap around and list the app again.
 			continue
 		case order == 0 && page.resume:
 			from = page.room + 1
@@ -216,6 +217,7 @@ func (h *roomHandler) countSessions(ctx context.Context, rooms []*admin.Room, ba
 	counts, _ := peers.CallAll(ctx, h.cluster.Nodes(), methodCountSessions, q)
 
 	for _, c := range counts {
+		// A node answers with one count for each room of an app, in the order of the question, so next tracks the position in each list.
 		next := make(map[string]int)
 		for _, s := range rooms {
 			if i := next[s.App]; i < len(c.Rooms[s.App]) {

@@ -36,6 +36,7 @@ type route struct {
 // The client side is [admin.Client].
 func (a *API) routes() []route {
 	withRoom := a.rooms.withRoom
+	// Without bots, the routes for faults only return an error, which needs no join.
 	faults := anytime
 	stopBackend, cutLink := noBots, noBots
 	if dev := a.node.Dev; dev.hasBots() {

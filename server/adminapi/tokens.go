@@ -34,6 +34,7 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 
 	var token string
 	if h.dev != nil && app == h.devApp {
+		// Sign with the dev app's own key, so that the token outlasts a restart. An in-memory node loses its keys then.
 		token, err = h.dev.Mint(id)
 	} else {
 		token, err = h.tokens.Mint(app.String(), id)

@@ -79,6 +79,7 @@ func (w *Waker) lead(ctx context.Context, tick <-chan time.Time) {
 	index := table.Index()
 	w.rescan(ctx)
 	for ctx.Err() == nil && w.cfg.IsLeader() {
+		// Take the channel and the index before reading the changes, so that a change in between is not missed.
 		next := table.Changed()
 		latest := table.Index()
 		changes, complete := table.Changes(index, nil)

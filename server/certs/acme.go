@@ -115,6 +115,7 @@ func (a *ACME) Run(ctx context.Context) error {
 
 	for checked := (time.Time{}); chans.Sleep(ctx, time.Second); {
 		hosts.update(ctx)
+		// The interval follows the certificates' lifetimes, which may be too short for certmagic's default interval.
 		every := a.renewCheckInterval()
 		if time.Since(checked) < every {
 			continue

@@ -63,6 +63,7 @@ func New(name, id string, secret wire.Secret) (*App, error) {
 		return nil, errors.New("app secret is not UTF-8 text; make one with 'openssl rand -hex 32'")
 	}
 
+	// There is no table yet, so check against an empty one, which applies only the rules that involve no other app.
 	noOtherApps := apps.Policy{Table: placement.New()}
 	if err := cmp.Or(noOtherApps.CheckName(a.id, name), noOtherApps.CheckSecret(a.id, secret, false)); err != nil {
 		return nil, err

@@ -113,6 +113,7 @@ func (h *History) observe(e placement.Event) {
 		h.record(&e, a)
 	case placement.Unassigned:
 		if e.Backend.Gone {
+			// The assignment has ended with its backend, possibly long before this change, so it takes that time and cause.
 			h.ended[e.Backend.ID].end(&a)
 			h.releaseEnded(e.Backend.ID)
 		} else {
@@ -193,6 +194,7 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 		return
 	}
 	if p == nil {
+		// The node may have refused this app's earlier assignments, so its history counts as incomplete up to the last refusal.
 		p = &app{droppedAt: h.refusedAt}
 		h.apps[e.App] = p
 	}

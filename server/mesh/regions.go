@@ -127,6 +127,7 @@ func (r *Regions) Run(ctx context.Context, nameServer *dns.Server) error {
 		}
 
 		if nameServer != nil && nameServer.Queries() != queries {
+			// The name server has answered queries since the last round. Its answers depend on the probes, so keep probing all peers.
 			queries = nameServer.Queries()
 			r.probed.MarkUsed()
 		}

@@ -48,6 +48,7 @@ func (a *awayRooms) followChanges(node wire.LeaseID) {
 			a.addIfAway(room.Key{App: c.App, ID: c.Room}, row, node)
 		case placement.BackendChanged:
 			if b, _ := a.table.Backend(c.Backend); b.Node == node && b.Gen > 1 && b.Rows > 0 {
+				// The backend may have just reattached at this node with its rooms. The change does not list them, so scan the whole table.
 				isComplete = false
 			}
 		}

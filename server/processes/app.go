@@ -100,6 +100,7 @@ func (a *app) receiveProcess(report edge.ProcessReport, now time.Time) *admin.Ev
 		a.problems.add(problemOf(report, failureOf(p.Process), event.Reason, now))
 	}
 
+	// Rate-limit only failures and restarts, which a crashing process repeats. The room's own limit keeps it from using up the app's.
 	isRoutine := !p.End.IsFailure() && p.Restarts == 0
 	if isRoutine || r.allowEvent(now) && a.eventLimit.AllowN(now, 1) {
 		return event

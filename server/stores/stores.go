@@ -72,6 +72,7 @@ func (w *Watcher) sweep(ctx context.Context) {
 		}
 		app := apps[b.App]
 		if app.givesWay { // if the store fails for all, this backend must not look like a way out
+			// An empty list asks the backend to check the health of its store.
 			t.Conn.FindRooms(nil)
 		}
 		if app.lacksStore && b.Store != app.store && !b.Draining {

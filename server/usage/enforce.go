@@ -69,6 +69,7 @@ func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 // daily budget. It returns nil if nothing is left.
 func (t tx) filter(r record) []byte {
 	switch r.Kind {
+	// These records are rules, or describe a node. They hold no events or counts, and must outlast any deletion.
 	case kindDeletedUser, kindDeletedApp, kindHalvings, kindRun, kindOutage:
 		return r.Data
 	}

@@ -179,6 +179,7 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 		}
 	}
 	if by == "node" || by == "region" {
+		// Nodes and regions are not stored as labels. Read the totals that are not split, and label them by each record's source below.
 		by = ""
 	}
 

@@ -64,12 +64,14 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 		all, parts := t.readDay(app, at, q.by)
 		limit = min(limit, all.limit)
 		if at < nanosOf(q.from) {
+			// A day before the range is not reported. It is read only so that its users do not count as newcomers later.
 			parts = nil
 		}
 
 		for label, s := range parts {
 			candidates := s.below(limit)
 			newcomers := &userSample{limit, slices.DeleteFunc(slices.Clone(candidates), func(hash uint32) bool { return seen[hash] })}
+			// Scale the share of newcomers among the comparable hashes up to the day's estimated number of users.
 			count := s.count() * float64(len(newcomers.hashes)) / float64(max(len(candidates), 1))
 			add("users", label, q.index(at), s.count())
 			add("newcomers", label, q.index(at), count)

@@ -93,6 +93,7 @@ func Open(cfg Config) (*Recorder, error) {
 		defer func() { _ = os.Remove(path) }() // Windows keeps an open file, so close removes it again
 	}
 
+	// The origin is random but never 0, which marks a record that has no origin yet.
 	s, replaced, err := openStore(path, cfg.MaxBytes, rand.Uint64()|1)
 	if err != nil {
 		return nil, fmt.Errorf("open usage file %s: %w; check its permissions and that no other node uses it, or set --usage off", path, err)

@@ -238,6 +238,7 @@ func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.startedAt.After(asked) {
+		// Another query's sync has begun after this call, so it has fetched everything that this query needs.
 		return s.failed
 	}
 
@@ -247,6 +248,7 @@ func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	r.report(err)
 	s.nextAt = s.startedAt.Add(min(max(minSyncInterval, 5*time.Since(s.startedAt)), flushInterval))
 
+	// Other queries share this result, so the end of this query's context must not make the peers look silent.
 	s.failed = r.pullCurrent(context.WithoutCancel(ctx), scope, s.failed)
 	if err != nil {
 		s.failed = append(s.failed, Peer{Node: r.cfg.Node})

@@ -88,6 +88,7 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 		nextStart[u.node] = u.start
 		switch {
 		case !restarted && responds:
+			// This is the newest run of a node that responds, so the node is still recording.
 			runs[i].end = now
 		case !restarted && hasLease:
 			gaps = append(gaps, run{source: u.source, start: u.end, end: now})

@@ -302,6 +302,7 @@ func (t tx) put(r record) error {
 		}
 	}
 
+	// The bucket's sequence number serves as its byte count. A negative grown wraps around, and so subtracts.
 	if size := group.Sequence() + uint64(grown); size > 0 {
 		return errors.Join(err, group.SetSequence(size))
 	}

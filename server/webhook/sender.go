@@ -119,6 +119,7 @@ func (s *Sender) refresh(ctx context.Context, workers *sync.WaitGroup) {
 		}
 
 		if hook.URL != q.hook.URL || hook.Secret != q.hook.Secret {
+			// End the pause before the next retry, because the new URL or secret may work at once.
 			chans.Wake(q.changed)
 		}
 		q.hook = hook
