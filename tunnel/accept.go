@@ -27,10 +27,12 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	}
 
 	_ = nc.SetReadDeadline(time.Now().Add(cfg.RegisterTimeout))
+	// When ctx ends, a deadline in the past interrupts the read.
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	reg, t, err := readRegistration(nc, r, cfg)
 	inTime := stop()
 	if !inTime && err == nil {
+		// ctx has ended just as the registration arrived. Its deadline may still hit the connection, so the tunnel cannot be used.
 		err = ctx.Err()
 	}
 	if err != nil {

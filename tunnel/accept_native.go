@@ -175,6 +175,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	done()
 
 	if listed > maxExtras && cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
+		// The caller rejects an unknown app anyway, so spend no memory on its list of rooms, which may be long.
 		reg.RoomsUnread = true
 		return reg, credit, nil
 	}

@@ -39,6 +39,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	}
 
 	_ = nc.SetReadDeadline(time.Now().Add(cfg.RegisterTimeout))
+	// When ctx ends, a deadline in the past interrupts the reads.
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	answer, err := readHello(c.r)
@@ -132,6 +133,7 @@ func newAttachment(c *conn, features wire.Features, f *wire.Frame) (*Attachment,
 	}
 
 	if beat := time.Duration(body.HeartbeatMs) * time.Millisecond; beat > 0 {
+		// Adopt the node's heartbeat interval, and scale the read timeout so that it still spans the same number of heartbeats.
 		beats := (c.cfg.NativeIdle + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
 		c.cfg.Heartbeat = beat
 		c.cfg.NativeIdle = beats * beat

@@ -169,6 +169,7 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 		sink.NotOwner(f.Room, f.Epoch)
 	case wire.Pause:
 		if f.Channel == 0 {
+			// Pause on channel 0 announces the backend's shutdown, because nodes of release 0.1.0 would reject a GoAway.
 			sink.Leaving()
 		} else {
 			n.handlePacing(f, sink)
@@ -178,6 +179,7 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 	case wire.RoomStore:
 		sink.DrainRoom(f.Room, f.Epoch)
 	case wire.RoomAccept:
+		// The frame both answers a room's creation and ends a DrainRoom, so one of these calls may find nothing to do.
 		sink.ResumeRoom(f.Room, f.Epoch)
 		sink.RoomAccepted(f.Room, f.Epoch)
 	case wire.RoomRefuse:

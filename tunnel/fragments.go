@@ -49,8 +49,8 @@ type partialMessage struct {
 }
 
 // addFragment starts or continues the room's partial message with f, and reports whether the message is complete. If so, f.Payload has the
-// whole message. A first fragment discards an unfinished message, and fragments of abandoned messages are dropped. Credit for the bytes
-// beyond half a window returns to the sender at once. Fragments that do not match the announced size are a protocol error.
+// whole message. A first fragment discards an unfinished message, and fragments of abandoned messages are dropped. Fragments that do not
+// match the announced size are a protocol error.
 func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	p := &r.part
 	if f.Flags&wire.Cont == 0 {
@@ -78,6 +78,7 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	p.buf = append(p.buf, f.Payload...)
 
 	if have > withheldCredit(p.size) {
+		// Return the credit for the bytes beyond half a window at once, so that a message larger than the window can complete.
 		r.returnCredit(min(len(f.Payload), have-withheldCredit(p.size)))
 	}
 	if !last {

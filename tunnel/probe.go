@@ -74,6 +74,7 @@ func exchangeProbe(nc net.Conn) (f wire.Frame, err error) {
 func answerProbe(c *conn, r *pipe.Reader, theirs wire.Hello) (wire.Hello, error) {
 	hello, err := nodeHello().Negotiate(theirs)
 	if err != nil || hello.Features&wire.FeatureLeave == 0 {
+		// This backend cannot probe. If the negotiation has failed, the caller repeats it and refuses the backend.
 		return theirs, nil
 	}
 

@@ -125,6 +125,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 
 	f.Flags |= wire.More
 	f.Size = uint32(len(payload))
+	// Only the first fragment is charged the message's overhead.
 	for extra := messageOverhead; len(payload) > wire.MaxFragment; extra = 0 {
 		f.Payload = payload[:wire.MaxFragment]
 		payload = payload[wire.MaxFragment:]
