@@ -55,6 +55,7 @@ func ParseFirstMessage(text bool, b []byte) (FirstMessage, error) {
 
 	rest := b[1+n:]
 	switch {
+	// A room ID follows the token. Revision B joins with the type byte 1, and revision C with 0, which in B creates a room and has no ID.
 	case n > 0 && len(rest) == 8:
 		f := FirstMessage{Revision: 'C', Token: token, State: wire.RoomID(binary.BigEndian.Uint64(rest))}
 		if b[0] == 1 {
