@@ -73,6 +73,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	}
 
 	writeProcesses(t, e.Processes)
+	// An assignment without a cause is the room's current one, so the table of former backends leaves it out.
 	if former := slices.DeleteFunc(slices.Clone(e.Assignments), func(a admin.Assignment) bool { return a.Cause == "" }); len(former) > 0 {
 		writeRow(t)
 		writeRow(t, "FORMER BACKEND", "NODE", "FROM", "UNTIL", "PAUSE", "CAUSE")
