@@ -142,6 +142,7 @@ func (s *Server) buildView() *view {
 	v.all = s.newPool(ready)
 	v.ipv4 = s.newPool(slices.DeleteFunc(slices.Clone(ready), func(n *Node) bool { return !n.IPv4.IsValid() }))
 	if len(v.ipv4.regions) == 0 {
+		// No ready node has IPv4, so A answers fall back to the live nodes whose wrong clock keeps them from being ready.
 		v.ipv4 = s.newPool(slices.DeleteFunc(slices.Clone(live), func(n *Node) bool { return !n.IPv4.IsValid() || !n.WrongClock }))
 	}
 	return v
@@ -204,6 +205,7 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 
 	for i, source := range s.sources {
 		region, length, why, ok := source.Nearest(addr)
+		// Even a source that chooses nothing narrows the network to which the choice applies, because it may choose for an adjacent one.
 		c.scopeBits = max(c.scopeBits, length)
 		if !ok {
 			continue

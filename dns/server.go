@@ -124,6 +124,7 @@ func (s *Server) serve(ctx context.Context, server *dns.Server) error {
 	server.IdleTimeout = func() time.Duration { return ioTimeout }
 	go func() { ended <- server.ActivateAndServe() }()
 
+	// Wait for the start before watching ctx, because Shutdown does not stop a server that has not started yet.
 	select {
 	case err := <-ended:
 		return fmt.Errorf("serve DNS: %w", err)
