@@ -119,6 +119,7 @@ func (c *roomCreator) tryBackends(ctx context.Context, q *api.CreateRequest, fai
 		case errors.Is(err, placement.ErrTooManyRooms):
 			return 0, api.ErrTooManyRooms
 		case errors.Is(err, placement.ErrNoBackend) && len(failures.refusedBy) > 0:
+			// Agents have refused the room and no other backend is left, so report a backend's answer, which says more than ErrNoBackend.
 			return 0, failures.cause
 		case err != nil:
 			return 0, fmt.Errorf("place new room: %w", err)

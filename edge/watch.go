@@ -20,6 +20,7 @@ func (r *Router) watch(ctx context.Context) {
 	var changes []placement.Change
 
 	for {
+		// Take the channel before reading the changes, so that a change in between still wakes the loop.
 		next := table.Changed()
 		latest := table.Index()
 		var complete bool

@@ -85,6 +85,7 @@ func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *b
 	if memory != nil {
 		memory.isRead.Store(true)
 	}
+	// A nil err means that the loop has stopped before the body's end, because the memory budget has refused or evicted the buffer.
 	switch {
 	case err == nil, memory.isEvicted():
 		w.Header().Set("Connection", "close") // net/http would otherwise wait for the rest of the body before it answers

@@ -84,7 +84,7 @@ func homeOf(r *http.Request) (string, error) {
 
 // createOnce creates the room that q describes, after filling in the caller and the backend version and home region from r. If an earlier
 // request had the same Idempotency-Key, it returns that room instead. With a key, creation continues for up to createTimeout even if the
-// client disconnects, because a retry may be waiting for the result. Any creation is canceled if the memory budget evicts its body.
+// client disconnects. Any creation is canceled if the memory budget evicts its body.
 func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMemory, kind string, request []byte, q CreateRequest) (createResult, error) {
 	key := r.Header.Get("Idempotency-Key")
 	if len(key) > maxIdempotencyKey {
@@ -135,6 +135,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 		hashParts([]byte(kind), []byte(q.BackendVersion), []byte(q.Home), request),
 		a.deps.Clock(),
 		func() (createResult, error) {
+			// Keep creating after the client has disconnected, because a retry with the same key may be waiting for the result.
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), createTimeout)
 			defer cancel()
 			return run(ctx)
@@ -223,6 +224,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	}
 
 	l.Room = result.room
+	// A retry with the same Idempotency-Key reports the creation time of the first request, and not its own.
 	l.CreatedAt = result.at
 	out := lobbyToJSON(app, &l)
 	out.InitialConfig = in.InitialConfig

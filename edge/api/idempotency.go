@@ -90,6 +90,7 @@ func (c *idempotencyCache) runOnce(ctx context.Context, consumer ratelimit.Consu
 	create.err = problemInternal // this error remains if run panics
 	defer func() {
 		if create.err != nil {
+			// Only the requests that are already waiting share a failure. A later retry with the same key runs anew.
 			c.forget(create)
 		}
 		close(create.done)

@@ -102,6 +102,7 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 		id.Name = in.Nickname
 	}
 
+	// Check the login method only now, because a nickname in the body may have changed the user's type.
 	if config := a.deps.Apps.Login(app); !config.Enabled(id.Type) {
 		return problemDisabled
 	}

@@ -238,6 +238,7 @@ func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-c
 
 	switch {
 	case rr.epoch.Index() > index, live && in.target.Gen > entry.Gen, row.Pending && q.kind == requestOpen:
+		// The peer knows an epoch, a tunnel or a confirmation that this node's table lacks, so wait for the table to catch up.
 		if q.deadline.IsZero() {
 			q.deadline = time.Now().Add(tableTimeout)
 			e.Stats.WaitsForTable.Add(1)

@@ -116,6 +116,7 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 		return true
 	}
 	if len(payload) == 0 {
+		// If a request is not open yet, Open sends its empty body later. In the room's backlog, that body would delay a move.
 		deferred := s.hosted.AwaitBody()
 		if deferred {
 			return true

@@ -133,6 +133,7 @@ func (p *postponed) add(size int, run func()) {
 
 	var leaseEnds <-chan time.Time
 	if keepsLinks {
+		// An app that serves without a quorum needs the link's reader while the node has no lease, so block only until the lease ends.
 		leaseEnds = time.After(p.env.Lease.Left())
 	}
 	select {

@@ -108,6 +108,7 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 		opened: make(chan struct{}), done: make(chan struct{}), isolator: room.NewIsolator(),
 		paths: make(map[wire.RoomID]*path), pendingReleases: make(map[wire.RoomID]wire.Epoch),
 	}
+	// The link can call Ended or Writable before out.flow and out.near are set, so both methods check out.opened.
 	defer close(out.opened)
 
 	out.protocol = b.owner.ProtocolOf(out.Process)

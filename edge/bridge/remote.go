@@ -107,6 +107,7 @@ func (in *Inbound) Ended(err error) {
 	if len(in.allRooms()) == 0 {
 		return
 	}
+	// Keep the sessions for a while. If the peer reopens them on a new flow in time, the backend does not see the users leave.
 	in.env.Go(func(ctx context.Context) {
 		chans.WaitUntil(ctx, reopenTimeout, b.peersChanged.Next, func() bool { return !b.IsPeer(in.node) })
 		if ctx.Err() == nil {

@@ -43,6 +43,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 	}
 
 	for {
+		// The limit applies to the whole frame, which adds four bytes for the length and one for the kind to the message.
 		body, n, err := hathora.SplitFrame(b[used:], int(t.c.maxMessage)+5)
 		if err != nil {
 			t.c.rejectMessage(wire.CodeTooBig, int(t.c.maxMessage))

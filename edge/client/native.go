@@ -60,6 +60,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 		size, err = f.DecodeFirst(b[used:])
 		used += size
 		if size == 0 {
+			// The Connect frame is incomplete, so leave the hello in the buffer too. The next call parses both again.
 			used = 0
 		}
 	}

@@ -74,6 +74,7 @@ func readProxyHeaderV2(r io.Reader) (addr netip.Addr, err error) {
 	const local, proxied = 0x20, 0x21
 	size := 0
 	left := int64(binary.BigEndian.Uint16(b[2:]))
+	// Family 1 is IPv4, and family 2 is IPv6. Any other valid header leaves size at 0, which results in the zero Addr.
 	switch {
 	case b[0] != local && b[0] != proxied:
 		return addr, errNoProxyHeader

@@ -174,7 +174,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	op := ws.OpCode(b[0] & 0x0f)
 	fin := b[0]&0x80 != 0
 	size := int(b[1] & 0x7f)
-	headSize := 6
+	headSize := 6 // two bytes, and the masking key that every frame of a client must have
 	reserved := b[0] & 0x70
 	if f.deflate && (op == ws.OpText || op == ws.OpBinary) {
 		f.compressed = reserved&deflate.CompressedBit != 0
@@ -201,6 +201,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 		size = int(binary.BigEndian.Uint16(b[2:]))
 	case 127:
 		long := binary.BigEndian.Uint64(b[2:])
+		// Check the 64-bit length before its conversion to int, which could overflow.
 		if long > uint64(limit) {
 			return in, 0, 0, wire.CodeTooBig
 		}
@@ -386,6 +387,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 
 	next := n.repeatFrom.Swap(0)
 	if next != 0 {
+		// requestRepeat has asked the client to resend from next, so expect that number and discard any partial message.
 		n.expectedSeq = next
 		n.messageSize = 0
 		n.repeatSent = true
@@ -411,6 +413,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 		return false
 	}
 	if f.Flags&(wire.More|wire.Cont) != 0 {
+		// The client's heartbeats are queued behind an unfinished message, so have the sweep send one before the client times out.
 		n.c.midMessage.Store(payload == nil)
 	}
 	if payload == nil {

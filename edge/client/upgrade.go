@@ -35,6 +35,7 @@ type upgradeRouter struct {
 func (u *upgradeRouter) serve(ctx context.Context) {
 	h := &u.head
 	site, forRoom := u.srv.sites.Find(string(h.Host), string(h.Path), string(h.Query))
+	// Only clients go behind the simulated network of 'trunkline dev', and a backend's tunnel does not.
 	if forRoom || !u.isTunnelPath() {
 		u.enterLastMileWithRequest()
 	}
@@ -157,6 +158,7 @@ func (u *upgradeRouter) serveWebSocket(ctx context.Context, app wire.AppID, nati
 	hs := &handshake{prelude: u.prelude}
 	c := hs.newClient("websocket", sessionBufferSize)
 	c.app = app
+	// Admission sets the app's own limit later. Until then, the largest message that has to fit is a Connect.
 	c.maxMessage = hathora.MaxConnect
 	t := &legacyWS{webSocket: webSocket{c: c}}
 	t.decoder.deflate = extension != ""

@@ -96,6 +96,7 @@ func (n *native) appendMessage(b, payload []byte, m *memory.Shared, unreliable b
 			f.Flags &^= wire.More
 		}
 
+		// The node's hello precedes the first frame, and appendDeflatedNative cannot add it, so that frame is never compressed.
 		switch {
 		case n.ws.deflates(part) && n.helloSent:
 			b = n.ws.appendDeflatedNative(b, f, part, m)

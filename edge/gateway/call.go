@@ -119,8 +119,10 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 		allowed := http.Header{"Allow": {"GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"}}
 		return c, &Problem{Status: http.StatusMethodNotAllowed, Code: "method_not_allowed", Header: allowed}
 	case !isPlainPath(c.path, site.Route != nil && !site.Route.HasPathRule()):
+		// With a dot segment, a path could name two rooms. Dots therefore pass only on a route that takes no room from the path.
 		return c, BadRequest("The path has a dot segment or an invalid escape.")
 	case site.Route == nil && r.Header["Service-Worker"] != nil:
+		// On the shared host, a service worker would see the requests of other apps.
 		return c, Forbidden("A service worker needs a host of its own; see 'trunkline apps route set'.")
 	case !site.ServerLogin() && !site.isRoomHost():
 		c.takeToken()
@@ -129,6 +131,7 @@ func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
 	version, inQuery := c.requiredVersion()
 	c.BackendVersion = strings.Clone(version)
 	c.VersionInQuery = inQuery
+	// A version in the query may be the app's own parameter, so its length is checked later, and only if the app uses versions.
 	if len(version) > wire.MaxVersionText && !inQuery {
 		return c, LongVersion
 	}

@@ -53,6 +53,7 @@ func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 		case "x-accel-redirect", "x-sendfile": // a proxy in front of the node would serve its own files
 			continue
 		case "set-cookie":
+			// Browsers share the console's login cookie among all ports of its host, so a backend must not set that cookie.
 			if isConsoleCookie(value) {
 				continue
 			}
@@ -75,6 +76,7 @@ func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
 func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 	c.CopyFields(dst, head.Headers)
 	if head.Status == http.StatusUpgradeRequired && c.request.ProtoMajor == 1 {
+		// CopyFields has dropped Upgrade and Connection, but HTTP requires them with status 426.
 		if protocols := head.Headers.Get("Upgrade"); protocols != nil {
 			dst.Set("Upgrade", string(protocols))
 			dst.Set("Connection", "Upgrade")
@@ -90,6 +92,7 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 	if c.ServerLogin() || c.TokenInCookie {
 		return
 	}
+	// Any page may call the room unless the backend says otherwise, because every call needs a token.
 	if dst[allowOrigin] == nil {
 		dst[allowOrigin] = wildcard
 	}
@@ -97,6 +100,7 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 		dst[exposeHeaders] = wildcard
 	}
 	if c.Route == nil {
+		// All apps share this origin. The sandbox and nosniff keep scripts off it, and Vary keeps the apps apart in caches.
 		addShared(dst, "Content-Security-Policy", sandbox)
 		addShared(dst, "X-Content-Type-Options", noSniff)
 		addShared(dst, "Vary", byAuthorization)

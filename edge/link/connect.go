@@ -236,8 +236,6 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 // findOrCreateStream returns the stream that an incoming hello names, creating it if necessary, and reports whether it is new. A new stream
 // replaces the link's previous stream. The result is nil if the hello tries to resume an unknown stream or to add an extra stream to an
 // unknown or full link, and after shutdown.
-//
-// A new stream's reader starts immediately, because the first handshake may fail and a retry reuses the stream.
 func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 	key := streamKey{h.from, int(h.link), mainLane}
 	l.mu.Lock()
@@ -268,6 +266,7 @@ func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {
 	if old != nil {
 		old.fail(io.EOF)
 	}
+	// Start the reader before the handshake is answered, because that handshake may fail, and a retry reuses the stream.
 	started := l.spawn(s.writeLoop) && l.startReader(s)
 	if !started {
 		s.fail(net.ErrClosed)

@@ -230,6 +230,7 @@ func (s *stream) writeLoop(ctx context.Context) {
 			s.shutdown()
 			return
 		case <-ctx.Done():
+			// Send all later frames on the main stream, so that the link's end cannot overtake any frame.
 			s.link.lanes.stopSpreading()
 			s.shutdown()
 			return

@@ -36,8 +36,7 @@ type stripes struct {
 }
 
 // laneFor returns the stream for a room's next frames: the room's own, or for a heavy room, whose traffic it also counts, each of its
-// streams in turn. A bulk transfer keeps the whole room on its own stream until the transfer is acknowledged, so that it takes no more of a
-// narrow line's bandwidth than a direct connection would.
+// streams in turn. A bulk transfer keeps the whole room on its own stream until the transfer is acknowledged.
 func (st *strand) laneFor(frames []byte) *lane {
 	if st.weight < heavyWeight {
 		return st.lane
@@ -48,6 +47,7 @@ func (st *strand) laneFor(frames []byte) *lane {
 	hasLarge := sp.count(frames)
 	inBulk := sp.bulk.lane == own.lane && !own.isAcked(sp.bulk.offset)
 	if hasLarge && (inBulk || sp.large >= heavyBytes) {
+		// Keep a bulk transfer on one stream, so that it takes no more of a narrow line's bandwidth than a direct connection would.
 		sp.bulk = position{own.lane, own.end().offset + uint64(len(frames))}
 		inBulk = true
 	}

@@ -71,7 +71,7 @@ func (mv *mover) ProbeStore(ctx context.Context, id wire.BackendID) error {
 
 // AwaitArrival asks the target backend of a move, which is on this node, to load the room, and waits until it has. It fails if the backend
 // refuses, loses its tunnel or takes too long, or if the room is assigned elsewhere. This node's table must have reached q.Epoch.
-// It returns at once for a backend without wire.FeatureMoves, which loads a room only for a session.
+// It returns at once for a backend without wire.FeatureMoves.
 func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 	outcome, expected := mv.arrivals.outcome(arrivalKey{q.Key, q.To})
 	t := mv.backends.Tunnel(q.To)
@@ -79,6 +79,7 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 		return errArrivalLost
 	}
 	if !tunnel.SupportsMoves(t.Conn) {
+		// A backend without wire.FeatureMoves loads a room only for a session, so there is nothing to wait for.
 		return nil
 	}
 
@@ -90,6 +91,7 @@ func (mv *mover) AwaitArrival(ctx context.Context, q MoveRequest) error {
 	for failure == nil && outcome.Err() == nil {
 		changed := mv.env.Table.Changed()
 		row := mv.rooms.Row(q.Key)
+		// q.Epoch is the room's epoch before the move, so a row that still has that epoch does not show the transfer yet.
 		tableLags := row.Epoch == q.Epoch
 		if !tableLags && !row.Assigns(q.To, row.Epoch) {
 			failure = errArrivalMoved

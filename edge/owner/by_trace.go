@@ -76,6 +76,7 @@ func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Sessio
 		return result
 	}
 
+	// A suspect call waits until the backend has stayed up for a while, so that it is not blamed for the crash of a bad deploy.
 	isSender := s != nil && c.PostponesMessages(room.SenderOf(s))
 	tryAt := c.TryAt(x.upSince)
 	if (c.Postpones(call) || isSender) && now.Before(tryAt) && !x.conn.env.Config.NameCrashesOnly {

@@ -150,6 +150,7 @@ func (r *registrar) addUnregistered(nc net.Conn) bool {
 // readRegistration negotiates TLS, and returns the backend's registration and its tunnel. If the backend proves its app, the connection's
 // memory is charged to that app. On failure it closes nc and returns the reason.
 func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure securing) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
+	// When ctx ends, a deadline that has already passed interrupts any read that is waiting for the backend.
 	stop := context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })
 	defer stop()
 	raw := pipe.Base(nc)
@@ -184,6 +185,7 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 	_, isTLS := secured.(*tls.Conn)
 	reg.IsNear = isTLS && handshakeTime < nearHandshake
 	if app, refusal := r.authenticate(reg); refusal == "" {
+		// The tunnel's cfg.NodeLease reads this variable, so the app's exemption from the lease applies from here on.
 		permit = r.env.Permit(app)
 		raw.SetConsumer(r.env.Consumer(app))
 	}

@@ -156,8 +156,7 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 	t.batch.RecordDelivery(payload, 1)
 }
 
-// ToAll queues and counts a broadcast for the room's sessions on all nodes, except the one on the channel except. Peers get the message
-// first, so that all nodes write to their clients in parallel.
+// ToAll queues and counts a broadcast for the room's sessions on all nodes, except the one on the channel except.
 func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool) {
 	h := t.lockRoom(id, epoch)
 	if h == nil {
@@ -172,6 +171,7 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 		}
 	}
 
+	// Peers get the message before this node's own clients, so that all nodes write to their clients in parallel.
 	n := 0
 	for _, a := range h.audiences {
 		n += a.ToAll(&t.batch, excluded, payload, unreliable)

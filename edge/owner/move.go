@@ -412,8 +412,6 @@ func (mv *mover) awaitOrForceRelease(ctx context.Context, h *HostedRoom, m *move
 // forceRelease tells a backend to drop a room that it cannot save, and waits for its answer to a heartbeat. It then freezes the room for
 // the transfer, and hands back the requests that the room cannot have seen. Without an answer, it closes the tunnel and cancels the move.
 // The backend has acknowledged only what it has committed, so the clients resend the rest to the next backend, as after a crash.
-//
-// A backend reads its frames in order, so once it has answered a heartbeat, it starts no further handler of the room.
 func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
 	h.room.Lock()
 	isForcing := m.advance(forceBegun)
@@ -425,6 +423,7 @@ func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
 	t := m.tunnel
 	t.Disown(h.room.ID, h.epoch)
 
+	// A backend reads its frames in order, so once it has answered a heartbeat, it starts no further handler of the room.
 	ctx, cancel := context.WithTimeout(ctx, forceTimeout)
 	defer cancel()
 	if err := t.Conn.Probe(ctx); err != nil {
@@ -437,6 +436,7 @@ func (mv *mover) forceRelease(ctx context.Context, h *HostedRoom, m *move) {
 		if m.state.isDecided() {
 			return
 		}
+		// No handler has seen the open requests if the room's process has never started, or if the backend has only refused to load it.
 		if m.unstarted || m.refusal != nil && !m.loaded {
 			h.returnRequests(&t.backendConn)
 		}

@@ -296,6 +296,7 @@ func (mv *mover) findHealthyTarget(ctx context.Context, f *failureMove) (wire.Ba
 	waited := false
 	for probe.To != 0 {
 		if target, _ := mv.env.LiveBackend(probe.To); !waited && target.Version != mv.rooms.Row(key).Version {
+			// A client's requirement of the current version may not have reached the row yet, so wait for it and choose again.
 			waited = true
 			chans.Sleep(ctx, versionWait)
 			probe.To = mv.nextTarget(key, source)

@@ -48,6 +48,7 @@ func (p *playerRegions) sweep() {
 	isOn := p.env.Table.Level() >= placement.HomesLevel && p.env.Table.SpansRegions()
 	wasOn := p.isOn.Swap(isOn)
 	if isOn && !wasOn {
+		// noteChange has ignored all changes so far, so every room has to be counted.
 		p.noteAll()
 	}
 

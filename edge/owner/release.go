@@ -55,6 +55,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	}
 
 	if row.Pending {
+		// The room's creation has not been confirmed yet, and a release before that would make the creation fail.
 		t.releaser.startOnceConfirmed(id, epoch, rest)
 	} else {
 		t.releaser.start(id, epoch, rest)
@@ -108,6 +109,7 @@ func (rl *releaser) start(id wire.RoomID, epoch wire.Epoch, rest *placement.Rest
 		}
 
 		rl.rows.freezeWhile(r, nil, func(ctx context.Context) {
+			// A reported failure of the room must precede the release, so that every node knows the release's cause.
 			rl.failures.await(ctx, id)
 			if hasSessions {
 				rl.reserveVersion(ctx, id, epoch)

@@ -232,6 +232,7 @@ func (s *stopper) Redirect(ctx context.Context, how Redirection) {
 	defer cancel()
 	tick := time.Tick(goAwayInterval)
 	for {
+		// GoAway is repeated because the backend tries each of its addresses only once for each GoAway.
 		s.GoAway(tunnel.Tunnel.GoAway)
 		select {
 		case <-tick:

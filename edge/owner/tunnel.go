@@ -69,6 +69,7 @@ func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool)
 // attaches the backend's rooms to the tunnel, reads frames until the tunnel ends, and detaches the rooms.
 func (t *Tunnel) run(ctx context.Context, kept []tunnel.KeptRoom) {
 	b := t.backend
+	// The deferred detach reads reason, which keeps this value only if a panic prevents the last line from setting it.
 	reason := tunnel.ReasonPanic
 	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.CurrentGrace())
 	defer func() { b.detach(ctx, t, reason) }()

@@ -39,6 +39,7 @@ func (l *tunnelLimits) within(app wire.AppID, isListed bool, addr netip.Addr, se
 
 	isExempt := !addr.IsValid() || cfg.ExemptLoopback && addr.IsLoopback()
 	if !isListed && !isExempt {
+		// One machine can register any number of unlisted apps, so the limit for each app does not bound its tunnels.
 		ok = l.perAddr.Acquire(ratelimit.Host(addr), cfg.TunnelsPerAddr)
 		if !ok {
 			return refusedQuota

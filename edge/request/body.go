@@ -111,6 +111,7 @@ func (b *body) begin() *gateway.Problem {
 	if len(r.http.Trailer) > 0 {
 		b.trailerNames = strings.Join(slices.Sorted(maps.Keys(r.http.Trailer)), ", ")
 	}
+	// The response may begin while the body is still being streamed. In HTTP/1, net/http would otherwise discard the rest of the body.
 	_ = http.NewResponseController(r.w).EnableFullDuplex()
 
 	switch {
@@ -235,6 +236,7 @@ func (b *body) readWhole() *gateway.Problem {
 // returns errBodyTooLarge above the app's limit, and errReadCanceled if ctx ends, after which a later call loses no bytes.
 func (b *body) next(ctx context.Context) ([]byte, error) {
 	b.releaseBacklog()
+	// A canceled call leaves its read running, because net/http cannot interrupt a read without ending the request. Reuse that read.
 	if b.reading == nil {
 		b.startRead()
 	}

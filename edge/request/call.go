@@ -127,6 +127,7 @@ func (c *call) authorize(tokens *entrance.TokenCache) (claims entrance.Claims, p
 	if refusal.Code == wire.CodeTryLater {
 		return claims, gateway.Unavailable("not_ready", "The node cannot verify the token yet. Try again.")
 	}
+	// Browsers send a CORS preflight without the header Authorization, so its refusal does not count as a bad token.
 	if !gateway.IsPreflight(c.http) {
 		c.srv.deps.Counters.Failed.Add("bad_token", 1)
 	}

@@ -136,6 +136,7 @@ func (s *response) writeHead(message []byte) (ok bool) {
 		s.writeInterim(&head)
 		return true
 	case r.hasDefaultCORS && !gateway.AnswersPreflight(&head):
+		// The server does not handle CORS preflights, so the node drops its response and allows the request itself.
 		s.next = partNone
 		r.allowPreflight(false)
 		return true

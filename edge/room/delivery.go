@@ -64,6 +64,7 @@ func (s *Session) reopen(previous Row) {
 		return
 	}
 
+	// The previous backend counts as crashed only if it has lost the room, is gone, and has not announced a shutdown.
 	if moved && !left.stoppedInOrder && !left.live {
 		s.byAcks.noteCrash(&r.registry.InFlight, previous, &s.toBackend)
 	}

@@ -180,6 +180,7 @@ func (r *fetchResponder) add(message []byte) *fetchEnd {
 		if err != nil || r.head.Status < http.StatusOK {
 			return &fetchEnd{why: &entrance.Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is malformed", ByBackend: true}}
 		}
+		// Cut has left the headers pointing into message, and the head outlives this call, so copy them.
 		r.head.Headers = append(wire.Headers(nil), r.head.Headers...)
 		message = body
 	}

@@ -197,6 +197,7 @@ func (c *caller) awaitChannel(ctx context.Context, q *entrance.JoinRequest) (ref
 	r.env.Slots.Pass() // a backend that attaches wakes all its joins at once
 	r.Update(func() {
 		if c.channel != nil {
+			// A channel wins over a timeout or a cancellation that has come while the room was unlocked.
 			refusal = nil
 			return
 		}

@@ -107,6 +107,7 @@ func readRules(dir folder, known stamp) (source rulesSource, err error) {
 	}
 	defer f.Close()
 
+	// A file that has just changed can change again and keep its stamp, so only a settled stamp is trusted or remembered.
 	current, err := stampOf(f)
 	switch {
 	case err != nil:

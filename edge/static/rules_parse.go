@@ -85,6 +85,7 @@ func (p *rulesParser) parseLine(line string) error {
 }
 
 func (p *rulesParser) startRule(line string) error {
+	// If the path is invalid, this throwaway rule takes the headers below it, so that they do not join the previous rule.
 	p.current = &rule{}
 	if err := checkText(line); err != nil {
 		return err

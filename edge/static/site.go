@@ -146,6 +146,7 @@ func (s *Site) serve(w *response, r *http.Request, dir folder, target string) er
 		return err
 	}
 	forPath, forFile := rules.match(r.Host, target)
+	// Only forPath applies to every response. The headers in forFile would be wrong for an error or a redirect.
 	forPath.applyTo(w.Header())
 
 	name, ok := nameOf(target)

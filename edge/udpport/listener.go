@@ -58,6 +58,7 @@ func (l *listener) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() {
+		// Interrupt the read with a deadline, and leave the socket open, so that closeStreams can still write to the clients.
 		_ = l.socket.SetReadDeadline(time.Now())
 		_ = l.socket.SetWriteDeadline(time.Now().Add(closeTimeout))
 	})

@@ -38,6 +38,7 @@ func (r *receiver) store(offset uint64, b []byte) (ordered bool) {
 		b, offset = b[r.next-offset:], r.next
 	}
 
+	// Merge the new span with the stored spans that it overlaps or touches, which are r.outOfOrder[first:last].
 	s := span{offset, end}
 	first := slices.IndexFunc(r.outOfOrder, func(l span) bool { return l.to >= s.from })
 	if first < 0 {

@@ -115,6 +115,8 @@ func (s *sender) handleAck(n uint64, ackOnly bool, now time.Time) bool {
 	s.duplicateAckCount = 0
 	s.timeouts = 0
 
+	// The window grows by the acknowledged bytes in slow start, and above the threshold by about one segment for each round trip.
+	// Outside loss recovery, it grows only if the sender has filled it.
 	switch {
 	case s.recoveryEnd > 0 && n >= s.recoveryEnd:
 		s.recoveryEnd = 0

@@ -112,6 +112,7 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 	if len(b) > 0 {
 		s.unackedSegments++
 		changed = true
+		// Only a single segment that has arrived in order waits for its acknowledgement, so that outgoing data can carry that.
 		if !s.in.store(offset, b) || s.unackedSegments > 1 {
 			s.sendSegmentLocked(s.out.next, nil)
 		} else if !s.ackTimerArmed {
