@@ -44,6 +44,7 @@ func ParseRouteHost(text string) (string, error) {
 		return ParseHost(address)
 	}
 
+	// ParseHost accepts no star, so a sample label stands in for it, and is replaced again in the result and in an error.
 	const room = "room."
 	host, err := ParseHost(scheme + room + rest)
 	if err != nil {

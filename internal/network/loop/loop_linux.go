@@ -108,6 +108,7 @@ func (l *loop) handle(e event) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.call != call {
+		// The reader has lost the loop while it ran, and leaveLocked has started another goroutine as the owner.
 		return false
 	}
 	l.reading = nil

@@ -168,6 +168,7 @@ func (s *Socket) setDeadline(d *direction, t time.Time) error {
 		timer = time.AfterFunc(time.Until(t), func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
+			// The deadline may have changed while this callback waited for the lock, and a replaced timer must not expire the new one.
 			if d.timer == timer {
 				d.expired = true
 				d.wake()

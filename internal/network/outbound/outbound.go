@@ -77,6 +77,7 @@ func (d *Dialer) DialDirectFirst(ctx context.Context, addr string) (net.Conn, er
 	}()
 
 	if wait {
+		// A successful direct dial cancels ctx, so this returns after a success as well as after the caller's cancellation.
 		if <-ended; ctx.Err() != nil {
 			return direct, directErr
 		}

@@ -264,6 +264,7 @@ func (c *Conn) writeAll(p []byte, timeout time.Duration, simulated *netsim.Conn)
 		p = p[n:]
 		c.queued.Add(-int64(n))
 		if errors.Is(err, os.ErrDeadlineExceeded) {
+			// A peer that has read anything within the timeout gets a new deadline.
 			if n > 0 {
 				continue
 			}

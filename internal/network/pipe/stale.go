@@ -86,6 +86,7 @@ func (f *StaleFilter) check(now time.Duration, q sendQueue) {
 		f.behindSince = now
 	}
 
+	// After a recent drop, the connection gets no time to catch up. Otherwise it gets enough for TCP's slow start to absorb a burst.
 	if f.IsStrict() {
 		f.drops = q.takesLongerThan(maxWait)
 	} else {

@@ -152,6 +152,7 @@ func upgrade(nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	}
 
 	protocol, err := checkResponse(header, key, o)
+	// The reader may have buffered frames that followed the response, so the Conn reads those bytes first.
 	early, _ := r.Peek(r.Buffered())
 	return &Conn{nc, io.MultiReader(bytes.NewReader(early), nc), protocol, header}, err
 }

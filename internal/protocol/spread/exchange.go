@@ -116,7 +116,7 @@ func (e *exchange) pushAll() error {
 }
 
 // pullAll compares the two nodes' vectors, and then fetches and stores the records that the peer has and this node lacks, page by page.
-// Only one pull of a topic fetches at a time. pullAll compares before it waits for its turn, so that a dead peer delays no other pull.
+// Only one pull of a topic fetches at a time.
 func (e *exchange) pullAll() error {
 	log := e.topic.log
 	seen, err := log.Vector()
@@ -128,6 +128,7 @@ func (e *exchange) pullAll() error {
 		return err
 	}
 
+	// Wait for the turn only after the comparison, so that a dead peer delays no other pull.
 	select {
 	case e.topic.pulling <- struct{}{}:
 		defer func() { <-e.topic.pulling }()
@@ -136,6 +137,7 @@ func (e *exchange) pullAll() error {
 	}
 
 	for {
+		// Read the vector anew, because the last page, or another pull during the wait, may have brought the missing records.
 		if seen, err = log.Vector(); err != nil || len(compared.Ahead.beyond(seen)) == 0 {
 			return err
 		}

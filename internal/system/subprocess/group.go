@@ -84,6 +84,7 @@ func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	select {
 	case p.readyLine = <-ready:
 	case <-p.done:
+		// A child may print its line and exit at once, and select then picks either case.
 		if len(ready) == 0 {
 			return nil, fmt.Errorf("start %s: exited before it was ready: %v%s", c.Name, p.cmd.ProcessState, p.tail.errorSuffix())
 		}
