@@ -87,6 +87,7 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	c.removeRoutes(func(r Route) bool { return r.App == d.App })
 	c.recordChange(Change{Kind: AppRemoved, App: d.App})
 
+	// markGone removes each backend from e.live, so iterate over a copy. It also retires an unused app after the last backend.
 	live := slices.Clone(e.live)
 	for _, slot := range live {
 		c.markGone(slot)

@@ -62,6 +62,7 @@ func (g *Register) attach(c *tableState, index uint64, version string, attempt w
 	case e != nil && len(e.live)+e.gone >= MaxBackends:
 		return Result{Outcome: Full}
 	case c.lastRegisterIndex == index:
+		// A backend's ID is the index of its log entry, so one entry can add only one backend.
 		return Result{Outcome: Again}
 	}
 

@@ -70,6 +70,7 @@ func (o *OpenLease) apply(c *tableState, index uint64) Result {
 	case o.NodeID == "":
 		return Result{Outcome: Refused}
 	case c.lastLeaseIndex == index:
+		// A lease's ID is the index of its log entry, so one entry can open only one lease.
 		return Result{Outcome: Again}
 	case len(c.leases) >= maxLeases:
 		return Result{Outcome: Full}
@@ -123,7 +124,7 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 		ended[s.ID] = true
 		rec := c.nodes[s.Node]
 		rec.Node = s.Node
-		rec.Ended = max(at, 1)
+		rec.Ended = max(at, 1) // 0 would mean that no lease has ended
 		c.nodes[s.Node] = rec
 	}
 

@@ -53,6 +53,7 @@ const (
 )
 
 func (q *Request) apply(c *tableState, index uint64) Result {
+	// Begin with a replay that has no results, so that the group's commands are not applied if the request is refused or stale.
 	c.group = requestGroup{mode: replaying, request: *q}
 	switch {
 	case q.Counter == 0:

@@ -35,6 +35,7 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 	case c.backends.get(row.backend).Gen != t.Gen:
 		return Result{Outcome: Stale}
 	case row.epoch == wire.MakeEpoch(c.cluster.Generation, index):
+		// This log entry has already assigned the row, so a transfer in the same entry could not raise its epoch.
 		return Result{Outcome: Again}
 	}
 

@@ -249,6 +249,7 @@ func (s *restorer) readReminders(in *codec) error {
 		var room wire.RoomID
 		var value int64
 		in.room(&room).i64(&value)
+		// A negative value marks a held reminder, and is a negated log index, which cannot lie beyond the snapshot's.
 		if _, twice := e.reminders[room]; twice || in.failed || value == 0 || value < -int64(s.c.index) {
 			return snapshotError("malformed reminder for room %s", room)
 		}

@@ -89,6 +89,7 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 		if in.failed || len(in.b) > 0 {
 			return nil, snapshotError("section %d is malformed", tag)
 		}
+		// Sections with higher tags, such as the reminders, precede sectionEnd in the file, so they stay out of the order of tags.
 		if tag <= sectionEnd {
 			s.lastTag = tag
 		}
@@ -104,8 +105,9 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 }
 
 // nextSection reads one section of a snapshot, checks its size and CRC, adds it to the snapshot's hash, and returns its tag and payload.
-// The payload is valid until the next call. The buffer grows as bytes arrive, so a corrupt length cannot force a large allocation.
+// The payload is valid until the next call.
 func (s *restorer) nextSection() (byte, []byte, error) {
+	// The last section has the hash of all earlier bytes, so keep the hash from before each section for readEnd.
 	s.prefixSum = s.sum.Sum(s.prefixSum[:0])
 	var head [5]byte
 	if _, err := io.ReadFull(s.r, head[:]); err != nil {
@@ -116,6 +118,7 @@ func (s *restorer) nextSection() (byte, []byte, error) {
 		return 0, nil, snapshotError("section %d has %d bytes, limit is %d", head[0], n, maxSection)
 	}
 
+	// Let the buffer grow as bytes arrive, so that a corrupt length cannot force a large allocation.
 	s.buf.Reset()
 	if m, err := io.CopyN(&s.buf, s.r, int64(n)+4); err != nil {
 		return 0, nil, snapshotError("section %d truncated after %d of %d bytes: %v", head[0], m, n+4, err)

@@ -220,8 +220,7 @@ func (s *shard) put(c *tableState, r storedRow) {
 	s.version.Add(1)
 }
 
-// remove deletes a row, and halves a large block that is then less than a third full. Searches stop at the first group with an empty
-// position, so a hole could hide rows that overflowed into later groups. To prevent that, remove moves one of those rows into the hole.
+// remove deletes a row, and halves a large block that is then less than a third full.
 func (s *shard) remove(c *tableState, gone storedRow) {
 	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)
@@ -231,6 +230,8 @@ func (s *shard) remove(c *tableState, gone storedRow) {
 
 	n := len(b.fingerprints)
 	s.version.Add(1)
+	// Searches stop at the first group with an empty position, so a hole in a full group could hide rows that have overflowed into
+	// later groups. Move one of those rows into the hole, and repeat that for the hole that it leaves.
 	for full := zeroBytes(b.fingerprints[hole/groupRows]) == 0; full; {
 		place, ok := b.findOverflowed(c, hole/groupRows)
 		if !ok {
@@ -320,6 +321,7 @@ func (c *tableState) lookup(app wire.AppID, room wire.RoomID) (out Row, ok bool)
 			break
 		}
 		yieldToWriter(try)
+		// Discard what the failed try has read. No row has epoch 0, so that value means "not found" below.
 		out.Epoch = 0
 	}
 
