@@ -58,6 +58,7 @@ func (r *Room) SetAlarm(at time.Time) error {
 	case r.life.phase == phaseLoading && r.alarm.current.Retries > 0 && !at.After(time.Now()): // or each reload would end the pause
 		return nil
 	case at.Before(time.UnixMilli(1)):
+		// A Time of 0 means that there is no alarm, so earlier times become the first valid one.
 		next.Time = 1
 	default:
 		next.Time = at.Add(time.Millisecond - 1).UnixMilli()

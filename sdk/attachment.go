@@ -231,6 +231,7 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 			return
 		}
 	case seq < in.nextSeq:
+		// A duplicate's original may still await its commit, so acknowledge no further than the session already has.
 		att.tun.Uplink(r.id, r.epoch).Ack(channel, min(seq, in.session.lastAcked.Load()))
 	case !in.resendRequested:
 		in.resendRequested = true

@@ -183,6 +183,7 @@ func (b *Backend) run(ctx context.Context) error {
 
 		hasOtherReading := b.connector.secret.advance(err)
 		if hasOtherReading {
+			// The node knows no app for this reading of the secret. Try the next reading before that rejection counts as permanent.
 			continue
 		}
 		if isPermanentRejection(err) {
@@ -239,6 +240,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule)
 	withdraw()
 
 	if tunnel.ReasonOf(err) == tunnel.ReasonIdle {
+		// The node has fallen silent, so later dials prefer other nodes.
 		b.connector.nodes.Avoid(a.remote)
 	}
 	b.suspendRooms()
