@@ -137,7 +137,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 		}
 
 		if only := n.replica.Load().IsOnlyVoter(); err == nil && only != onlyVoter && n.LeaseID() != 0 {
-			n.stale.disarm() // other nodes may lead from now on
+			n.stale.disarm() // other nodes may lead from now on, so stop checking whether this node has started with an outdated log
 			if err = n.state.update(func(s *nodeState) { s.OnlyVoter, s.OnlyVoterTerm = only, n.replica.Load().Term() }); err == nil {
 				onlyVoter = only
 			}

@@ -92,8 +92,8 @@ func (d *appIndex) remove(e *appEntry) {
 	d.live--
 }
 
-// slots assigns small nonzero numbers to values, so that a row needs only 32 bits per reference. One goroutine writes, and
-// get is lock-free. Numbers are reused, and may differ between replicas.
+// slots stores pointers in numbered slots, starting at 1, so that a row needs only 32 bits per reference. One goroutine writes, and get is
+// lock-free. Numbers are reused, and may differ between replicas.
 type slots[T any] struct {
 	list atomic.Pointer[[]atomic.Pointer[T]]
 	free []uint32

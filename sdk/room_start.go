@@ -204,6 +204,8 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 	return r.runFirstHandler(loading, user, data)
 }
 
+// runFirstHandler runs Load, or NewRoom if the room is new or has no Load, and returns the handler's error or panic as an error. It then
+// makes the room's first commit, unless the store already has the room and no deletion is pending. It waits for the lease before each step.
 func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 	h := r.handlers()
 	handler := wire.HandlerCreate

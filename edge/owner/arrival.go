@@ -187,8 +187,8 @@ type arrivalKey struct {
 	to wire.BackendID
 }
 
-// arrival records whether the target backend of a move has loaded or refused the room, by its first response. It also says whether no
-// backend has loaded the room before, and to which backend a refused trial returns. The fields are constant.
+// arrival stands for a room that a backend of this node expects from a move. That backend's first response, which loads or refuses the
+// room, ends the context outcome. No field is ever reassigned.
 type arrival struct {
 	outcome  context.Context         // ends with the response, whose cause is errArrived or the target's refusal
 	decide   context.CancelCauseFunc // ends outcome; only the first call counts

@@ -16,7 +16,8 @@ import (
 
 var errTooManyHandshakes = errors.New("accept QUIC connection: too many unfinished handshakes")
 
-// handshakeLimiter limits the number of unfinished handshakes, in total and per source.
+// handshakeLimiter counts unfinished handshakes: in total, per host and per network. It refuses a source whose host and network together
+// hold as many handshakes as there are free slots.
 type handshakeLimiter struct {
 	mu       sync.Mutex
 	total    int

@@ -143,7 +143,7 @@ func (s *store) enforce(written []record) error {
 func (s *store) applyRules() error {
 	for {
 		var group []byte
-		var ats []uint64 // all deleted users of an app share one scan
+		var ats []uint64 // the rules' times, or the hashes of all deleted users of an app, which share one scan
 		err := s.view(func(t tx) {
 			c := t.Bucket(bucketRules).Cursor()
 			for key, _ := c.First(); key != nil && bytes.HasPrefix(key, group); key, _ = c.Next() {
@@ -160,6 +160,7 @@ func (s *store) applyRules() error {
 
 		app, k := parseGroup(group)
 		at := ats[0]
+		// These defaults are for a deleted app, whose rule affects all its records.
 		kinds := dataKinds
 		from, to := uint64(0), uint64(math.MaxUint64)
 		affects := func(record) bool { return true }

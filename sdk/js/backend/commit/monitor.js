@@ -118,7 +118,7 @@ export class StoreMonitor {
     }
   }
 
-  /** Reports whether an error comes from the bucket, as opposed to a room's content. @param {unknown} error */
+  /** Reports whether this monitor has seen the bucket throw an error, which a room's content has then not caused. @param {unknown} error */
   hasThrown(error) {
     return this.#errors.has(Object(error));
   }

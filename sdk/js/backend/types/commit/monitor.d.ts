@@ -40,7 +40,7 @@ export declare class StoreMonitor implements Bucket {
      * @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms
      */
     run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;
-    /** Reports whether an error comes from the bucket, as opposed to a room's content. @param {unknown} error */
+    /** Reports whether this monitor has seen the bucket throw an error, which a room's content has then not caused. @param {unknown} error */
     hasThrown(error: unknown): boolean;
     /**
      * Throws if the bucket is no longer the store with which the backend started, or cannot be read, and then also requests an early check
