@@ -33,7 +33,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 	},
 	{
 		"an election takes three seconds at most", "cluster/consensus/replica.go",
-		"Heartbeat: time.Second, Election: time.Second", "Heartbeat: 2 * time.Second, Election: 2 * time.Second",
+		"Heartbeat: time.Second, Election: time.Second", "Heartbeat: 3 * time.Second, Election: 3 * time.Second",
 		[]string{"F07"},
 	},
 	{
