@@ -232,6 +232,14 @@ func changeAddress(r *rig) {
 	r.control.startRequests()
 }
 
+// addClientAtEachNode gives each of the six rooms a client at all three nodes. With fewer clients, it depends on the rooms' placement
+// whether any session uses the link between two given nodes. It applies only to one region, where the mutants run.
+func addClientAtEachNode(r *rig) {
+	if !r.layout.distant {
+		r.size = max(r.size, 6*3)
+	}
+}
+
 // dropLargePackets silently drops packets above 1,200 bytes between two followers.
 func dropLargePackets(r *rig) {
 	defer r.keepLeases(r.nodes...)()

@@ -96,7 +96,7 @@ var scenarios = []faultScenario{
 	{name: "F27_RecoveredClusterContinuesWithHigherEpochs", run: recoverCluster, mayGap: true, once: true},
 	{name: "F28_SlowPeersDelayNoOtherClient", run: stallPeers, keepsEpochs: true, once: true, needs: theKernel},
 	{name: "F29_ClientsOutliveTheirNode", run: killClientNode, limit: reconnectLimit, keepsEpochs: true, clientsAtFollowers: true},
-	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, limit: partitionLimit, keepsEpochs: true},
+	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, prepare: addClientAtEachNode, limit: partitionLimit, keepsEpochs: true},
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
 	{name: "F33_RandomFaultsLoseNothing", run: injectAppFaults, prepare: addTallies, runs: 12, shortRuns: 5, mayGap: true, mayAsk: true, timed: true, javaScript: true, ticking: true, short: true},
