@@ -14,10 +14,7 @@ export class Match extends Room {
     return { ...this.state, players, seat: this.#seat(), timeLeft };
   }
 
-  /**
-   * Makes a move, and then ends the match or restarts the clock. It refuses a move out of turn or into a full column. `moves` counts the
-   * moves before this one, so that a page can safely repeat its last move after a reload.
-   */
+  /** Makes a move, and ends the match or restarts the clock. `moves` counts the earlier moves, so that a page can safely repeat one. */
   drop = call(z.object({ column: z.int(), moves: z.int() }), ({ column, moves }) => {
     const game = this.state;
     if (game.result || game.players.length < 2) return refuse("not-running");

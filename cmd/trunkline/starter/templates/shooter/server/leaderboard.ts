@@ -18,10 +18,7 @@ export const leaderboard: Handlers<Row[]> = {
   join: (room, session) => session.send(top(room)),
   reconnect: (room, session) => session.send(top(room)),
 
-  /**
-   * Adds a match's results to its players' totals, ranks the players by wins and then kills, keeps the best `KEPT_ROWS`, and broadcasts
-   * the top rows. Only rooms can post, and each post is handled exactly once, so no result is forged or counts twice.
-   */
+  /** Adds a match's results to the ranking. Only rooms can post, and each post is handled once, so no result is forged or counts twice. */
   post(room, message) {
     const results: Result[] = JSON.parse(String(message));
     const rows = new Map(room.data.map((row) => [row.user, row]));

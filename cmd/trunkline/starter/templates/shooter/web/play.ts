@@ -11,10 +11,7 @@ import { Renderer } from "./renderer.ts";
 export type View = { game?: Game; user: string; transport?: string; notice: string; closed: boolean };
 type Join = { match: string; nickname: string; unreliable: boolean };
 
-/**
- * Joins a match, sends the player's inputs and draws the game on a canvas, until the returned function is called. It passes each new view
- * to `show`, and calls `onSlow` if connecting takes long.
- */
+/** Joins a match and plays it on a canvas, until the returned function is called. It passes each new view to `show`. */
 export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: (view: View) => void, onSlow: () => void) {
   const room = connect({ ...options, ...join, room: match, region: regionOf(match) || undefined });
 
