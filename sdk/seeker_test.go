@@ -207,8 +207,11 @@ func TestBackendFindsItsNearestNodeAndTakesItsRegion(t *testing.T) {
 	inSeekerWorld(t, func(w *seekerWorld) {
 		w.run(BackendConfig{}, w.fra, w.iad, w.syd)
 		w.expect(20*time.Second, "fra as fra", "syd as syd")
+
+		// The move to syd has not lasted, so iad must be ready for 14 to 18 s, counted from the first probe.
 		w.syd.drain()
-		w.expect(20*time.Second, "fra as syd", "iad as syd")
+		w.expect(12*time.Second, "fra as syd")
+		w.expect(10*time.Second, "iad as syd")
 	})
 }
 
