@@ -210,7 +210,7 @@ type databaseError interface {
 // resources, an operator's intervention, an error of the server's system, a former primary, and a timeout for a lock.
 var transientSQLStates = []string{"08", "40", "53", "57", "58", "25006", "55P03"}
 
-func isPassingSQLState(state string) bool {
+func isTransientSQLState(state string) bool {
 	return slices.ContainsFunc(transientSQLStates, func(start string) bool { return strings.HasPrefix(state, start) })
 }
 
@@ -221,7 +221,7 @@ func isTransient(err error) bool {
 	if slices.ContainsFunc(transientErrors, func(target error) bool { return errors.Is(err, target) }) {
 		return true
 	}
-	if database, isDatabase := errors.AsType[databaseError](err); isDatabase && isPassingSQLState(database.SQLState()) {
+	if database, isDatabase := errors.AsType[databaseError](err); isDatabase && isTransientSQLState(database.SQLState()) {
 		return true
 	}
 	if _, isSystemCall := errors.AsType[syscall.Errno](err); isSystemCall {

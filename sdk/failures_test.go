@@ -56,7 +56,7 @@ func TestOnlyADatabaseThatIsInTroubleMakesClientsRetry(t *testing.T) {
 }
 
 // Rule 38.4: A failure that may pass gives no final close code.
-func TestOnlyFailuresMayPass(t *testing.T) {
+func TestOnlyOutagesAreTransient(t *testing.T) {
 	_, missing := os.ReadFile("no such room")
 	for err, want := range map[error]bool{
 		errors.New("no such room"): false,

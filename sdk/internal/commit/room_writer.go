@@ -58,8 +58,8 @@ func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
 	for attempt := 1; ; attempt++ {
 		state, err := w.open(ctx)
 		_, rejected := errors.AsType[bucketError](err)
-		isTransient := attempt < minOpenAttempts || attempt < maxOpenAttempts && w.bucket.Health() != Healthy
-		if !rejected || !wasHealthy || !isTransient {
+		mayRetry := attempt < minOpenAttempts || attempt < maxOpenAttempts && w.bucket.Health() != Healthy
+		if !rejected || !wasHealthy || !mayRetry {
 			return state, err
 		}
 		slept := chans.Sleep(ctx, SaveInterval)

@@ -70,8 +70,8 @@ export class RoomWriter {
       try {
         return await this.open();
       } catch (error) {
-        const isTransient = attempt < MIN_OPEN_ATTEMPTS || attempt < MAX_OPEN_ATTEMPTS && bucket.health;
-        if (!bucket.hasThrown(error) || !wasHealthy || !isTransient) throw error;
+        const mayRetry = attempt < MIN_OPEN_ATTEMPTS || attempt < MAX_OPEN_ATTEMPTS && bucket.health;
+        if (!bucket.hasThrown(error) || !wasHealthy || !mayRetry) throw error;
         await sleep(OPEN_PAUSE_MS, undefined, { signal }).catch(() => Promise.reject(error));
       }
     }
