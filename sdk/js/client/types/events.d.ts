@@ -31,8 +31,8 @@ export type Events = {
         certain: boolean;
     }) => void;
     /**
-     * messages with these numbers, which `send` returned, will not be
-     * handled
+     * the backend may not have handled the messages with these numbers,
+     * which `send` returned
      */
     lost: (lost: {
         from: number;
@@ -57,8 +57,8 @@ export type Events = {
  * @property {(reason: WaitReason | undefined) => void} waiting the room has started to wait, waits for another reason, or runs again
  * @property {(gap: { from: number, to: number, certain: boolean }) => void} gap messages from the backend are missing, or may be if
  *   `certain` is false: reload the room. `from` and `to` are the first and last sequence numbers, or 0 if unknown
- * @property {(lost: { from: number, to: number }) => void} lost messages with these numbers, which `send` returned, will not be
- *   handled
+ * @property {(lost: { from: number, to: number }) => void} lost the backend may not have handled the messages with these numbers,
+ *   which `send` returned
  * @property {(to: { node: string, transport: string }) => void} moved the client switched to another node or transport
  */
 /** The bytes of a message. `String(message)` is its text. */
