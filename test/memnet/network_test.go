@@ -184,6 +184,31 @@ func TestKilledHostIsSilent(t *testing.T) {
 	})
 }
 
+func TestResetFromAClosedPeerFollowsItsData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, a, b := newStreamPair(t, Path{Delay: 40 * time.Millisecond})
+		must(b.Write([]byte("last words")))(t)
+		b.Close()
+		must(a.Write([]byte("too late")))(t)
+
+		if got := must(io.ReadAll(a))(t); string(got) != "last words" {
+			t.Errorf("the peer has read %q", got)
+		}
+		synctest.Wait()
+		_, err := a.Write([]byte("again"))
+		wantError(t, err, syscall.ECONNRESET)
+	})
+}
+
+func TestWritesToAClosedPeerEndAtTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, a, b := newStreamPair(t, Path{Delay: 40 * time.Millisecond})
+		b.Close()
+		_, err := a.Write(make([]byte, 2*windowSize))
+		wantError(t, err, syscall.ECONNRESET)
+	})
+}
+
 func TestCrashedProcessIsResetByItsKernel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, a, _ := newStreamPair(t, Path{})

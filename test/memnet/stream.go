@@ -296,11 +296,28 @@ func (c *conn) sendSegment(b []byte) {
 	}
 	if n.canReach(c.host, c.peerHost) {
 		if n.canReach(c.peerHost, c.host) {
-			c.fail(errReset)
+			c.peer.size += len(b) // nobody reads it, so a writer that goes on waits for the reset
+			c.resetAfterArrivals()
 		}
 		return
 	}
 	c.peer.markBlocked(time.Now())
+}
+
+// resetAfterArrivals fails this end with a reset, once the data that is on its way has arrived. A reset takes the same path as that data,
+// so it cannot overtake it. The caller holds the network's lock.
+func (c *conn) resetAfterArrivals() {
+	wait := time.Until(c.lastArrival)
+	if wait <= 0 {
+		c.fail(errReset)
+		return
+	}
+
+	time.AfterFunc(wait, func() {
+		c.stream.net.mu.Lock()
+		defer c.stream.net.mu.Unlock()
+		c.fail(errReset)
+	})
 }
 
 // CloseWrite shuts down the writing side of the connection.
