@@ -208,10 +208,10 @@ func TestBackendFindsItsNearestNodeAndTakesItsRegion(t *testing.T) {
 		w.run(BackendConfig{}, w.fra, w.iad, w.syd)
 		w.expect(20*time.Second, "fra as fra", "syd as syd")
 
-		// The move to syd has not lasted, so iad must be ready for 14 to 18 s, counted from the first probe.
+		// The move to syd has not lasted, which doubles the wait. So the move to iad comes 16 to 21 s after drain has returned.
 		w.syd.drain()
-		w.expect(12*time.Second, "fra as syd")
-		w.expect(10*time.Second, "iad as syd")
+		w.expect(15*time.Second, "fra as syd")
+		w.expect(7*time.Second, "iad as syd")
 	})
 }
 
