@@ -55,7 +55,7 @@ func TestOnlyADatabaseThatIsInTroubleMakesClientsRetry(t *testing.T) {
 	}
 }
 
-// Rule 38.4: A failure that may pass gives no final close code.
+// Rule 38.4: A transient failure gives no final close code.
 func TestOnlyOutagesAreTransient(t *testing.T) {
 	_, missing := os.ReadFile("no such room")
 	for err, want := range map[error]bool{

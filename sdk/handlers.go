@@ -16,7 +16,7 @@ type Handlers struct {
 	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
 	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by
 	// default with code 4000. After a panic, a timeout, an error of the network or the system, or an SQL database's outage, another
-	// backend tries the room first, and the code is 1011. Return a *CloseError with that code for any other failure that may pass.
+	// backend tries the room first, and the code is 1011. Return a *CloseError with that code for any other transient failure.
 	// Only a *CloseError refuses the room's posts too. If Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
 	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during

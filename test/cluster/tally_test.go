@@ -125,7 +125,7 @@ var passingStatuses = []int{
 	0, http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
 }
 
-// postUntilAnswered retries after the failures that may pass.
+// postUntilAnswered retries after transient failures.
 func (l *tallies) postUntilAnswered(room *tallyRoom, body, version string) (response string, err error) {
 	var status int
 	harness.Poll(2*harness.Timeout, func() bool {
