@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -79,6 +80,42 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 		case <-wait:
 		case <-time.After(testTimeout):
 			t.Error("the message waits although the carrier has space")
+		}
+	})
+}
+
+// A room's credit ends before its queue has drained to half. A sender that slept on would find the space only after the hold time, and
+// would take that for progress.
+//
+// Proves rule 15.1.
+func TestSenderTakesTheSpaceOfARoomThatDrainsNoFurther(t *testing.T) {
+	withInlineFlushes(t, func(t *testing.T) {
+		c, chunk := newMemoryCarrier(), make([]byte, 30<<10)
+		near := NewNear(c, testConfig())
+		s := &Session{Channel: 1, Room: 5, Epoch: 9}
+		l := near.Downlink(s.Room, s.Epoch)
+		l.Open(s)
+		wait := l.CheckSpace(len(chunk))
+		for seq := uint64(1); wait == nil; seq++ {
+			l.Data(s, seq, chunk, false)
+			near.Flush()
+			c.takeBatch(1 << 20)
+			wait = l.CheckSpace(len(chunk))
+		}
+
+		near.Flush()
+		if chans.IsClosed(wait) {
+			t.Fatal("the sender was woken although the queue is full")
+		}
+
+		credit := wire.Frame{Type: wire.Credit, Room: s.Room, Size: uint32(len(chunk) + messageOverhead)}
+		testenv.Check(t, near.handleCredit(&credit))
+		near.Flush()
+		if !chans.IsClosed(wait) {
+			t.Error("the sender waits although its message fits")
+		}
+		if l.CheckSpace(len(chunk)) != nil {
+			t.Error("the message does not fit")
 		}
 	})
 }

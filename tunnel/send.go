@@ -29,10 +29,8 @@ func (r *muxRoom) CheckSpace(n int) <-chan struct{} {
 func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 	b := r.m.w.Acquire()
 	defer r.m.w.Release(b)
-	// Count a message as at most half of each limit, so that even the largest message eventually fits.
-	room := r.m.cfg.RoomMark
-	tunnel := r.m.cfg.TunnelMark
-	if !r.isOpen() || r.canSendNow(len(b), n) || !r.exceedsQueueLimits(room-min(n, room/2), tunnel-min(n, tunnel/2)) {
+	cfg := &r.m.cfg
+	if !r.isOpen() || r.canSendNow(len(b), n) || !r.exceedsQueueLimits(limitFor(n, cfg.RoomMark), limitFor(n, cfg.TunnelMark)) {
 		return nil
 	}
 
@@ -45,6 +43,20 @@ func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 		r.m.needsSchedule.Store(true)
 	}
 	return r.wait
+}
+
+// limitFor returns how many bytes a queue with the given high-water mark may hold, and still take a message of n bytes. The message counts
+// as at most half of the mark, so that even the largest one eventually fits.
+func limitFor(n, mark int) int { return mark - min(n, mark/2) }
+
+// mayWake reports whether the room's blocked senders should try again. They wait until the queues have drained to half of their marks, so
+// that one wakeup serves many messages, unless a message can skip the queue.
+func (r *muxRoom) mayWake(batched int) bool {
+	roomLimit := r.m.cfg.RoomMark / 2
+	if r.next == nil { // the room drains no further without the peer's credit, which a hung handler never returns
+		roomLimit = limitFor(r.minBlocked, r.m.cfg.RoomMark)
+	}
+	return !r.exceedsQueueLimits(roomLimit, r.m.cfg.TunnelMark/2) || r.canSendNow(batched, r.minBlocked)
 }
 
 // canSendNow reports whether a message of n bytes can skip the queue: the room's queue is empty, the transport has space for the bytes
@@ -290,8 +302,8 @@ func (m *mux) Flush() {
 	_ = m.w.FlushShared()
 }
 
-// schedule moves queued frames to the batch, round-robin by room, while the transport has space. It then wakes the blocked senders that can
-// send at once, or whose room and tunnel have drained to half of their queue limits. The caller holds the write lock.
+// schedule moves queued frames to the batch, round-robin by room, while the transport has space. It then wakes the blocked senders whose
+// rooms have enough space again. The caller holds the write lock.
 func (m *mux) schedule(b []byte) []byte {
 	for m.ready != nil && m.hasSpace(len(b)) {
 		r := m.ready.next
@@ -306,7 +318,7 @@ func (m *mux) schedule(b []byte) []byte {
 	}
 
 	m.waiting = slices.DeleteFunc(m.waiting, func(r *muxRoom) bool {
-		if r.exceedsQueueLimits(m.cfg.RoomMark/2, m.cfg.TunnelMark/2) && !r.canSendNow(len(b), r.minBlocked) {
+		if !r.mayWake(len(b)) {
 			return false
 		}
 		close(r.wait)
