@@ -201,12 +201,14 @@ func TestResetFromAClosedPeerFollowsItsData(t *testing.T) {
 }
 
 func TestWritesToAClosedPeerEndAtTheWindow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, a, b := newStreamPair(t, Path{Delay: 40 * time.Millisecond})
-		b.Close()
-		_, err := a.Write(make([]byte, 2*windowSize))
-		wantError(t, err, syscall.ECONNRESET)
-	})
+	for _, path := range []Path{{}, {Delay: 40 * time.Millisecond}} {
+		synctest.Test(t, func(t *testing.T) {
+			_, a, b := newStreamPair(t, path)
+			b.Close()
+			_, err := a.Write(make([]byte, 2*windowSize))
+			wantError(t, err, syscall.ECONNRESET)
+		})
+	}
 }
 
 func TestCrashedProcessIsResetByItsKernel(t *testing.T) {

@@ -279,7 +279,9 @@ func (c *conn) Write(b []byte) (int, error) {
 		if written == len(b) {
 			return written, nil
 		}
-		n.wait(&c.changed, until)
+		if c.err == nil { // a segment of this very write may have caused a reset
+			n.wait(&c.changed, until)
+		}
 	}
 }
 
