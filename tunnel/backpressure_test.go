@@ -84,8 +84,8 @@ func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	})
 }
 
-// A room's credit ends before its queue has drained to half. A sender that slept on would find the space only after the hold time, and
-// would take that for progress.
+// A room's credit ends before its queue has drained to half. A sender that kept sleeping would find the space only after the hold time,
+// and would take that for progress.
 //
 // Proves rule 15.1.
 func TestSenderTakesTheSpaceOfARoomThatDrainsNoFurther(t *testing.T) {

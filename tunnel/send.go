@@ -50,10 +50,11 @@ func (r *muxRoom) checkSpaceOnce(n int) <-chan struct{} {
 func limitFor(n, mark int) int { return mark - min(n, mark/2) }
 
 // mayWake reports whether the room's blocked senders should try again. They wait until the queues have drained to half of their marks, so
-// that one wakeup serves many messages, unless a message can skip the queue.
+// that one wakeup serves many messages, unless a message can skip the queue. If the room cannot send, its own queue only needs space for
+// the smallest blocked message.
 func (r *muxRoom) mayWake(batched int) bool {
 	roomLimit := r.m.cfg.RoomMark / 2
-	if r.next == nil { // the room drains no further without the peer's credit, which a hung handler never returns
+	if r.next == nil { // the room is not in the ready list, and never drains further if its handler hangs
 		roomLimit = limitFor(r.minBlocked, r.m.cfg.RoomMark)
 	}
 	return !r.exceedsQueueLimits(roomLimit, r.m.cfg.TunnelMark/2) || r.canSendNow(batched, r.minBlocked)
