@@ -178,6 +178,21 @@ func TestHealthyNodeHalfASecondAwayIsNoDropout(t *testing.T) {
 	})
 }
 
+// The default profile expects round trips of at most 300 ms, so each renewal is overdue before it arrives.
+func TestNodeWhoseRenewalsAreAllLateIsNoDropout(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		setRoundTrips(c, 400*time.Millisecond)
+		time.Sleep(5 * time.Second)
+		_, found := watchDropouts(t, c.Node("n3"))
+		time.Sleep(time.Minute)
+		if found.Load() != 0 {
+			t.Errorf("%d dropouts", found.Load())
+		}
+	})
+}
+
 func TestElectionAcrossTheWorldIsNoDropout(t *testing.T) {
 	atEachPhase(t, func(t *testing.T, delay time.Duration) {
 		c := formAcrossTheWorld(t, nil)
