@@ -233,6 +233,37 @@ func TestLeaderThatKeepsOnlyANonVoterCausesNoDropout(t *testing.T) {
 	})
 }
 
+// An election usually ends before the first survey does. Here the voters cannot write their votes for a while, so the surveys find them
+// without a leader. A leader that is only cut off from them is still heard by the non-voter.
+//
+// Proves rule 23.6.
+func TestSlowElectionIsNoDropout(t *testing.T) {
+	atEachPhase(t, func(t *testing.T, delay time.Duration) {
+		c := clustertest.Form(t, 4)
+		c.WaitVoters(3)
+		time.Sleep(delay)
+
+		leader, counts := c.Leader(), map[*clustertest.Node]*atomic.Int32{}
+		for _, peer := range leader.Get().Peers() {
+			if peer.Voter && !peer.Leader {
+				voter := c.Node(peer.Node)
+				_, counts[voter] = watchDropouts(t, voter)
+				c.Net.Cut(voter.Name, leader.Name)
+				c.Net.Cut(leader.Name, voter.Name)
+				voter.Disk.Hang()
+				time.AfterFunc(2*time.Second, voter.Disk.Heal)
+			}
+		}
+		time.Sleep(10 * time.Second)
+
+		for voter, found := range counts {
+			if found.Load() != 0 {
+				t.Errorf("%s took the election for a dropout", voter.Name)
+			}
+		}
+	})
+}
+
 // stallingNetwork can silence the connections that a node has dialed so far, as TCP's backoff does.
 type stallingNetwork struct {
 	nodeport.Network

@@ -13,7 +13,7 @@ var diskMutants = []mutant{
 }
 
 var departureMutants = []mutant{
-	{"an election is no dropout", "cluster/dropout.go", "d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority", "true || !hasMajority", "cluster", "ElectionIsNoDropout"},
+	{"an election is no dropout", "cluster/dropout.go", "d.PeerIsRenewed && !s.expectsHandOver() || !hasMajority", "true || !hasMajority", "cluster", "SlowElectionIsNoDropout"},
 	{"a renewed peer proves a dropout", "cluster/dropout.go", "return hears &&", "return false && hears &&", "cluster", "HasDroppedOut"},
 	{"a survey waits for the leader's silence", "cluster/dropout.go", "s.awaitSilence(ctx, t.silent)", "s.silence() >= t.silent", "cluster", "InOneSurvey"},
 	{"a slow leader proves no dropout", "cluster/dropout.go", "len(peers) > 1", "false", "cluster", "SlowLeaderIsNoRenewedPeer"},

@@ -9,7 +9,7 @@ var stopMutants = []mutant{
 	{"a signal ends a rejoining node", "server/run.go", "stopRequested || signaled", "stopRequested || false && signaled", "server", "SignalDuringARestart"},
 	{"a canceled node reports a stuck replica", "cluster/run.go", "err == nil || errors.Is(err, ErrLeaseOver)", "errors.Is(err, ErrLeaseOver)", "cluster", "ReportsAStuckReplica"},
 	{"a caller can leave a running flush", "cluster/batcher.go", "time.After(outcomeWait)", "time.After(time.Minute)", "cluster", "EveryWaitOfAProposal"},
-	{"voters without a leader are electing", "cluster/dropout.go", "!s.isMajority(leaderless) &&", "len(leaderless) >= 0 &&", "cluster", "KeepsOnlyANonVoter"},
+	{"voters without a leader are electing", "cluster/dropout.go", "!s.isMajority(leaderless) &&", "len(leaderless) >= 0 &&", "cluster", "SlowElectionIsNoDropout"},
 	{"only a disk makes a stuck table an early dropout", "cluster/dropout.go", " && s.roster.replica().WaitsForDisk()", "", "cluster", "ConnectionForEntries"},
 	{"a leader that renews no voters hands over", "cluster/leader_renewals.go", "late > voters/2", "late > voters", "cluster", "AnswersNoCalls"},
 	{"one late voter changes no leader", "cluster/leader_renewals.go", "late > voters/2", "late >= voters/2", "cluster", "LeaderStaysWhile"},
