@@ -312,8 +312,7 @@ func (r *legacyRoom) CheckSpace(n int) <-chan struct{} {
 	defer t.w.Release(b)
 	queued := len(b) + t.Pending()
 	drained := t.appended - min(t.appended, uint64(queued))
-	// Count a message as at most half of TunnelMark, so that even the largest message eventually fits.
-	if t.closed.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.estimateQueued(drained) < t.cfg.RoomMark {
+	if t.closed.Load() || queued <= limitFor(n, t.cfg.TunnelMark) && r.estimateQueued(drained) < t.cfg.RoomMark {
 		return nil
 	}
 
