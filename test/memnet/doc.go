@@ -9,6 +9,6 @@
 //
 // All randomness comes from one seed. Goroutine scheduling still varies, so runs with the same seed are only similar.
 //
-// The package has no goroutines. A goroutine that waits for a mutex stops the fake clock, so complete a TLS handshake before sharing
-// the connection.
+// The package has no goroutines, apart from the timer that delivers a delayed reset. A goroutine that waits for a mutex stops the fake
+// clock, so complete a TLS handshake before sharing the connection.
 package memnet
