@@ -213,6 +213,24 @@ func TestVoteThatFailsEndsTheReplica(t *testing.T) {
 	})
 }
 
+// Raft would give up a transfer after the election timeout. A successor that is behind has until Timing.Transfer to catch up.
+func TestLeaderWaitsForASuccessorThatIsBehind(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
+		g, disks := newGroupWithFaultyDisks(t, MultiRegion)
+		lead, to := g.waitLeader(), g.follower()
+		time.Sleep(2 * checkInterval) // lets the new leader's watchdog set the deadline of a transfer
+
+		heal := disks[to].hang(t)
+		lead.commit(t, &placement.OpenLease{NodeID: "missed"})
+		time.AfterFunc((MultiRegion().Election+MultiRegion().Transfer)/2, heal)
+
+		if err := lead.TransferLeadership(t.Context(), g.ids[to]); err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, "the successor", g.peers[to].IsLeader)
+	})
+}
+
 // A leader with a full disk loses leadership, and catches up as a follower once space is freed.
 func TestFullDiskOfALeader(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {

@@ -15,6 +15,6 @@ var stopMutants = []mutant{
 	{"one late voter changes no leader", "cluster/leader_renewals.go", "late > voters/2", "late >= voters/2", "cluster", "LeaderStaysWhile"},
 	{"a renewal shows that the answers are lost", "cluster/leases.go", "uint32(k.sinceRenewal().Milliseconds())", "0", "cluster", "AnswersNoCalls"},
 	{"a slow renewal is no missing one", "cluster/dropout.go", "keepsUp || ", "false && keepsUp || ", "cluster", "RenewalsAreAllLate"},
-	{"a distant successor has time to catch up", "cluster/consensus/watchdog.go", "max(want, r.cfg.Timing.Transfer)", "max(want, 0)", "cluster", "ToADistantVoter"},
+	{"a distant successor has time to catch up", "cluster/consensus/watchdog.go", "max(want, r.cfg.Timing.Transfer)", "max(want, 0)", "cluster/consensus", "SuccessorThatIsBehind"},
 	{"a late renewal gets a new connection", "cluster/leases.go", "method.Fresh = true", "", "cluster", "OneSilentConnection"},
 }
