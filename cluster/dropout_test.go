@@ -178,14 +178,18 @@ func TestHealthyNodeHalfASecondAwayIsNoDropout(t *testing.T) {
 	})
 }
 
-// The default profile expects round trips of at most 300 ms, so each renewal is overdue before it arrives.
+// A renewal takes two round trips, because the leader confirms its leadership first. The default profile allows less time than that here,
+// so each renewal is overdue before it arrives.
 func TestNodeWhoseRenewalsAreAllLateIsNoDropout(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
 		c.WaitVoters(3)
 		setRoundTrips(c, 400*time.Millisecond)
 		time.Sleep(5 * time.Second)
-		_, found := watchDropouts(t, c.Node("n3"))
+		follower := c.Follower()
+		_, found := watchDropouts(t, follower)
+		times := cluster.TimesOf(placement.OneRegion)
+		c.WaitUntil("a renewal is overdue", func() bool { return follower.Get().SinceRenewal() > times.Renew+times.RoundTrip+times.Tick })
 		time.Sleep(time.Minute)
 		if found.Load() != 0 {
 			t.Errorf("%d dropouts", found.Load())
@@ -234,7 +238,7 @@ func TestLeaderThatKeepsOnlyANonVoterCausesNoDropout(t *testing.T) {
 }
 
 // An election usually ends before the first survey does. Here the voters cannot write their votes for a while, so the surveys find them
-// without a leader. A leader that is only cut off from them is still heard by the non-voter.
+// without a leader. The non-voter still hears the old leader, which must not make the voters look like dropouts.
 //
 // Proves rule 23.6.
 func TestSlowElectionIsNoDropout(t *testing.T) {
@@ -257,6 +261,9 @@ func TestSlowElectionIsNoDropout(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		for voter, found := range counts {
+			if name, known := voter.Get().Leader(); !known || name == leader.Name {
+				t.Errorf("%s knows no new leader", voter.Name)
+			}
 			if found.Load() != 0 {
 				t.Errorf("%s took the election for a dropout", voter.Name)
 			}
