@@ -5,7 +5,7 @@ var crashMutants = []mutant{
 	{"one crash starts no trace", "internal/protocol/crashes/log.go", "a.crashesInRow >= untracedCrashes &&", "a.crashesInRow >= 1 &&", "internal/protocol/crashes", "TwoKills"},
 	{"a finding needs a backend that has stayed up", "internal/protocol/crashes/crash.go", " && !r.began.Before(r.TryAt(end.UpSince))", "", "internal/protocol/crashes", "FindingNeeds"},
 	{"a finding needs a suspect that runs alone", "internal/protocol/crashes/crash.go", "len(causes) == 1", "len(causes) > 0", "internal/protocol/crashes", "FindingNeeds"},
-	{"a crash at the same uptime proves nothing", "internal/protocol/crashes/crash.go", " && !causes[0].mayBeBadDeploy(end)", "", "internal/protocol/crashes", "AfterTheProbation"},
+	{"a crash at the same uptime proves nothing", "internal/protocol/crashes/crash.go", " && !causes[0].mayBeBadDeploy(end)", "", "internal/protocol/crashes", "TheSameUptime"},
 	{"an end by chance proves nothing", "internal/protocol/crashes/crash.go", " && !causes[0].mayBeChance(end)", "", "internal/protocol/crashes", "ChanceExplains"},
 	{"a late silence proves nothing", "internal/protocol/crashes/crash.go", "return !r.hasBlocked(end)", "return false", "internal/protocol/crashes", "ChanceExplains"},
 	{"a probe tells a pause from a block", "edge/owner/by_trace.go", "record.IsTry(call) {", "record.IsTry(call) && false {", "edge", "PauseAfterTheStart"},

@@ -78,6 +78,24 @@ func TestTryProvesNothingIfChanceExplainsItsEnd(t *testing.T) {
 	}
 }
 
+// Two backends crash promptly after the call's start, so chance is no explanation. But a bad deploy ends each backend at the same age.
+func TestTryProvesNothingIfBothBackendsHaveTheSameUptime(t *testing.T) {
+	message := Call{Handler: wire.HandlerMessage, Source: [16]byte{1}, Index: 1}
+	for later, isFatal := range map[time.Duration]bool{0: false, sameUptime / 2: false, 2 * sameUptime: true} {
+		known := Case{Record: Record{Room: 1}}
+		for _, uptime := range []time.Duration{time.Minute, time.Minute + later} {
+			end := End{At: start.Add(uptime), UpSince: start}
+			var trace Trace
+			trace.Add(known.Record, 1, start)
+			trace.Start(1, message, end.At.Add(-promptly/2))
+			known.Record = trace.Crash(end, func(wire.RoomID) Case { return known })[0]
+		}
+		if known.HasFatalCall() != isFatal {
+			t.Errorf("the second backend has lived %v longer, and the room has the record %+v", later, known.Record)
+		}
+	}
+}
+
 func TestOnlyACallAtWhoseStartTheBackendFellSilentHasBlockedIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		end  End
