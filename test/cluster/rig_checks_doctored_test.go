@@ -89,6 +89,7 @@ func TestClientMayBeSentAwayOnlyIfNoBackendCanLoadItsRoom(t *testing.T) {
 		accepted bool
 	}{
 		"each backend has a fault":  {[]event{lostStore, killed, cutOff}, true},
+		"one backend has crashed":   {[]event{lostStore, {Op: "crashed", Backend: "b2"}, cutOff}, true},
 		"one backend is healthy":    {[]event{lostStore, killed}, false},
 		"no store has failed":       {[]event{{Op: "killed", Backend: "b1"}, killed, cutOff}, false},
 		"the cluster has recovered": {[]event{lostStore, killed, cutOff, {Op: "recovered"}}, false},

@@ -110,6 +110,8 @@ func (k *checker) record(e event) {
 	case "killed":
 		delete(k.owners, e.Backend)
 		k.faulty[e.Backend] = true
+	case "crashed": // "killed" follows only when the rig restarts the backend, which another fault can delay
+		k.faulty[e.Backend] = true
 	case "blocked":
 		k.lastBlocked = e.Backend
 	case "alarm survived":
