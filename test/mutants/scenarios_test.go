@@ -75,7 +75,8 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 		[]string{"F17_SlowDisk", "F36_LeaderOutlasts"},
 	},
 	{
-		"a lease outlasts a late renewal", "cluster/leader.go", "limit := l.expireAfter()", "limit := l.expireAfter() / 8",
+		// The mutant's limit lies about halfway between a punctual renewal and one that is retransmitted once.
+		"a lease outlasts a late renewal", "cluster/leader.go", "limit := l.expireAfter()", "limit := l.expireAfter() / 9",
 		[]string{"F13"},
 	},
 	{
