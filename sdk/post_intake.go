@@ -24,6 +24,9 @@ func (s *postSender) add(target string, data []byte) error {
 	}
 
 	s.outbox.Add(s.epoch, target, data)
+	if s.life.phase == phaseActive && s.expiry.unwanted.Load() && s.expiry.stays.Load() && !s.room.mayHaveOtherKind() {
+		s.expiry.markWanted() // only a stored room sends posts, and no later caller may come to store this one
+	}
 	s.scheduleUpdate()
 	return nil
 }

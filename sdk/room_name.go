@@ -3,6 +3,7 @@ package sdk
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
@@ -35,6 +36,14 @@ func nameOf(id wire.RoomID, text string) string {
 		return ""
 	}
 	return text
+}
+
+// shortName matches IDs such as "lobby" that are too short to be a likely hash of another name. About 1 in 2,500 hashes matches.
+var shortName = regexp.MustCompile(`^([0-9a-z]{2,10}|[a-z]{11})$`)
+
+// mayHaveOtherKind reports whether the room has no kind, but its ID may be the hash of a name that selects one.
+func (r *Room) mayHaveOtherKind() bool {
+	return r.name.get() == "" && r.Kind() == "" && len(r.b.kinds.declared) > 0 && !shortName.MatchString(r.id.String())
 }
 
 // get returns the room's name, or "". Until the name is settled, it returns the first name that a caller has brought.
@@ -106,4 +115,12 @@ func (r *Room) logUnclaimed(name string) {
 	command := fmt.Sprintf("trunkline store claim NAME --app %v", r.lastTunnel().tun.App())
 	r.b.warnings.Warn("refusing a caller whose name selects a kind, because the room was stored without that name; run '"+command+
 		"' with --keep or --discard", roomnames.LogArgs(r.id, name)...)
+}
+
+// warnOfHeldPosts warns if mayBlockKind keeps a room with posts out of the store.
+func (r *Room) warnOfHeldPosts() {
+	if r.mayBlockKind() && r.postSender.unsaved() {
+		r.b.warnings.Warn("a new room has rejected a caller by ID, so its posts are dropped unless it accepts one; "+
+			"open the room by a name that is not a valid ID", r.logArgs()...)
+	}
 }

@@ -61,7 +61,7 @@ func (r *Room) isNew() bool {
 // mayBlockKind reports whether the room is new and nameless in a backend with kinds. Its first commit would then keep it from ever getting
 // the kind that its unknown name may select.
 func (r *Room) mayBlockKind() bool {
-	return r.isNew() && r.name.get() == "" && r.Kind() == "" && len(r.b.kinds.declared) > 0
+	return r.isNew() && r.mayHaveOtherKind()
 }
 
 var (

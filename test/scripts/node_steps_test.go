@@ -110,13 +110,13 @@ func options(words []string) map[string]string {
 }
 
 func (s *scenario) sendToRoom(f wire.Frame) {
-	f.Room, f.Epoch = roomID, s.epoch
+	f.Room, f.Epoch = s.store.roomID(), s.epoch
 	s.tunnel.send(f)
 }
 
 func (s *scenario) open(channel uint32, user string, next uint64, join wire.JoinBody) wire.Frame {
 	return wire.Frame{
-		Type: wire.Open, Channel: channel, Seq: next, Room: roomID, Epoch: s.epoch, Conn: wire.ConnID{Seq: uint64(channel)},
+		Type: wire.Open, Channel: channel, Seq: next, Room: s.store.roomID(), Epoch: s.epoch, Conn: wire.ConnID{Seq: uint64(channel)},
 		User: []byte(user), Payload: join.Append(nil),
 	}
 }

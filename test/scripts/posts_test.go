@@ -45,7 +45,7 @@ func (n *fakeTunnel) handlePost(f *wire.Frame) {
 	if err == nil {
 		err = batch.Decode(q.Batch)
 	}
-	if err != nil || batch.Sender != roomID {
+	if err != nil || batch.Sender != f.Room {
 		n.events.add("room", fmt.Sprintf("a post of room %v: %v", batch.Sender, err))
 		return
 	}
@@ -186,7 +186,7 @@ func (n *fakeTunnel) describeAnswer(name string, body []byte) string {
 
 // seed changes the room's state as a backend of an earlier epoch, and takes the words after "store seed".
 func (s *scenario) seed(words []string) {
-	w, state, err := store.Open(s.t.Context(), asker(s.store.apply), roomID, s.epoch)
+	w, state, err := store.Open(s.t.Context(), asker(s.store.apply), s.store.roomID(), s.epoch)
 	testenv.Check(s.t, err)
 	at := timeAgo(options(words))
 	switch words[0] {

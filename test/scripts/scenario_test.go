@@ -194,6 +194,10 @@ func (s *scenario) run(text string) {
 		s.expectLog(rest)
 	case "stored":
 		s.compare(s.store.describe(s.t), rest)
+	case "room":
+		id, err := wire.ParseRoomID(rest)
+		testenv.Check(s.t, err)
+		s.store.room = id
 	case "wait":
 		n, _ := strconv.Atoi(rest)
 		time.Sleep(milliseconds(n))
@@ -274,7 +278,7 @@ func (s *scenario) runStore(text string) {
 			testenv.Receive(s.t, s.store.settled, "%s: no commit has ended", s.step.position)
 		}
 	case verb == "has":
-		s.compare(strconv.Itoa(len(s.store.apply(call{Op: "list", Folder: "room-" + roomID.String()}).Names)), kind)
+		s.compare(strconv.Itoa(len(s.store.apply(call{Op: "list", Folder: "room-" + s.store.roomID().String()}).Names)), kind)
 	case verb == "due":
 		s.await(func() string { return s.store.timeToAlarm(s.t).String() }, kind)
 	case verb == "refuses":

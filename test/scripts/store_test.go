@@ -2,6 +2,7 @@ package scripts
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,6 +22,8 @@ const commitTime = time.Millisecond
 
 // fakeStore has files in memory, and injects a script's faults into the calls for its room.
 type fakeStore struct {
+	room wire.RoomID // replaces roomID if set
+
 	mu     sync.Mutex
 	files  map[string][]byte // by "folder/name"
 	faults map[string]string // "block", "fail" or "lose", for the next "open", "commit" or "delete"
@@ -119,9 +122,11 @@ func (s *fakeStore) apply(c call) (r reply) {
 	return r
 }
 
+func (s *fakeStore) roomID() wire.RoomID { return cmp.Or(s.room, roomID) }
+
 // fence opens the room as a backend of a much later epoch.
 func (s *fakeStore) fence(t *testing.T) store.State {
-	_, state, err := store.Open(t.Context(), asker(s.apply), roomID, 1<<40)
+	_, state, err := store.Open(t.Context(), asker(s.apply), s.roomID(), 1<<40)
 	testenv.Check(t, err)
 	return state
 }
@@ -130,12 +135,12 @@ func (s *fakeStore) fence(t *testing.T) store.State {
 func (s *fakeStore) clone() *fakeStore {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &fakeStore{files: maps.Clone(s.files), settled: make(chan struct{})}
+	return &fakeStore{room: s.room, files: maps.Clone(s.files), settled: make(chan struct{})}
 }
 
 // refuses reports whether a backend of this epoch is fenced.
 func (s *fakeStore) refuses(t *testing.T, epoch wire.Epoch) bool {
-	_, _, err := store.Open(t.Context(), asker(s.clone().apply), roomID, epoch)
+	_, _, err := store.Open(t.Context(), asker(s.clone().apply), s.roomID(), epoch)
 	return errors.Is(err, store.ErrFenced)
 }
 

@@ -115,6 +115,10 @@ export class StoredRoom {
     return this.changes > this.saved;
   }
 
+  get hasUnsavedPosts() {
+    return this.outbox.lastCounter > (this.committed.outbox?.lastCounter ?? 0);
+  }
+
   /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
   get settled() {
     return this.writer.opened && !this.abandoned;

@@ -124,7 +124,7 @@ export class PostSender {
   /** Whether posts keep an idle room loaded, because they await their commit, are being sent, or are retried soon. */
   get keepsRoom() {
     const { stored, expiry } = this.#room;
-    const awaitsCommit = stored && !expiry.unproven && stored.outbox.lastCounter > (stored.committed.outbox?.lastCounter ?? 0);
+    const awaitsCommit = !expiry.unproven && stored?.hasUnsavedPosts;
     return awaitsCommit || [...this.#queues.values()].some((queue) => !queue.allowsRest);
   }
 
@@ -199,6 +199,7 @@ export class PostSender {
     stored.outbox.checkSpace(1, bytes.length);
     stored.outbox.add(target, Buffer.from(bytes), this.#room.epoch);
     stored.changed();
+    this.#room.expiry.posted();
     this.#pinAfterHandler(stored);
   }
 

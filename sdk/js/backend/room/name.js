@@ -25,6 +25,12 @@ class UnclaimedError extends CloseError {
  */
 export const nameOf = (id, text = "") => text === id ? "" : text;
 
+/**
+ * Reports whether an ID such as "lobby" is too short to be a likely hash of another name. About 1 in 2,500 hashes matches.
+ * @param {string} id
+ */
+export const isShortName = (id) => /^([0-9a-z]{2,10}|[a-z]{11})$/.test(id);
+
 /** Gives a nameless room the name of one of its callers, and resolves the conflict if that name selects another kind of room. */
 export class RoomNaming {
   /** The first name that a caller has brought, or "". */
@@ -84,6 +90,13 @@ export class RoomNaming {
     const command = `trunkline store claim NAME --app ${app?.toString("hex") ?? "ID"}`;
     postWarnings.write(() => log.warn(`trunkline: ${problem}; run '${command}' with --keep or --discard`), problem);
     return new UnclaimedError(code);
+  }
+
+  /** Warns that a room which `Expiry.mayBlockKind` keeps out of the store cannot send its posts. */
+  warnOfHeldPosts() {
+    const { log, postWarnings } = this.#router, { stored, label } = this.#room;
+    const problem = "has rejected a caller by ID, so its posts are dropped unless it accepts one; open the room by a name that is not a valid ID";
+    if (stored?.hasUnsavedPosts) postWarnings.write(() => log.warn(`trunkline: the new room ${label} ${problem}`), problem);
   }
 
   /**
