@@ -3,6 +3,7 @@ import { SurvivedErrors } from "./activity.js";
 import { CloseError, warnOnce } from "../checks.js";
 import { LimitedWarning } from "../pacing/limited-warning.js";
 import { RecentKeys } from "../collections/recent.js";
+import { TrackedFunctions } from "./tracked.js";
 import { catchRejections } from "./rejections.js";
 import { nameInLog, traitsOf } from "../handlers.js";
 /** @import { Session } from "../api.js" */
@@ -39,6 +40,7 @@ const recentRejections = new WeakMap();
  */
 export class Failures {
   survived = new SurvivedErrors();
+  functions = new TrackedFunctions();
   /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
   excused = false;
   /**
@@ -169,7 +171,7 @@ export class Failures {
     if (!goesOn || traitsOf(handler).isUnrecoverable) return goesOn;
 
     this.survived.add(handler);
-    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${nameInLog(handler)}`, error);
+    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${this.functions.sourceOf(error) ?? nameInLog(handler)}`, error);
     return true;
   }
 
