@@ -193,7 +193,7 @@ func (p *caughtPanic) log(env *roomEnv, handler string) {
 		log = slog.Default() // report the panic even if the configured logger discards errors
 	}
 	// Log the stack trace as part of the message, because the default log handler escapes line breaks in attributes.
-	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.label(), p.value, p.stack))
+	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, env.label(), escapeControls(fmt.Sprint(p.value)), p.stack))
 }
 
 var transientErrors = []error{

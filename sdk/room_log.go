@@ -3,6 +3,8 @@ package sdk
 import (
 	"fmt"
 	"log/slog"
+	"strconv"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -33,4 +35,17 @@ func (b *Backend) logArgs(id wire.RoomID, epoch wire.Epoch, more ...any) []any {
 		return r.logArgs(more...)
 	}
 	return roomnames.LogArgs(id, "", more...)
+}
+
+// escapeControls makes a client's text safe inside a log message, which slog's default handler prints verbatim.
+func escapeControls(text string) string {
+	var out strings.Builder
+	for _, r := range text {
+		if strconv.IsPrint(r) {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return out.String()
 }

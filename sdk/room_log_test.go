@@ -30,3 +30,12 @@ func TestLogCallsARoomByItsNameAndID(t *testing.T) {
 		}
 	}
 }
+
+func TestPanicValueCannotForgeALogLine(t *testing.T) {
+	var out bytes.Buffer
+	env := &roomEnv{id: 7, b: &Backend{cfg: BackendConfig{Log: slog.New(slog.NewTextHandler(&out, nil))}}}
+	(&caughtPanic{value: "no item é%s\n\x1b\u202e"}).log(env, "Load")
+	if want := strconv.Quote(`panic in Load of room 7: no item é%s\n\x1b\u202e` + "\n\n"); !strings.Contains(out.String(), want) {
+		t.Errorf("the line is %s, want %s", &out, want)
+	}
+}

@@ -19,6 +19,7 @@ import { explain } from "./network/explain.js";
 import { Backoff } from "./network/nearer.js";
 import { Kinds } from "./room/kinds.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
+import { safeLog } from "./log.js";
 import { DEGRADED } from "./commit/monitor.js";
 import { NodeDialer, waitAtMost } from "./network/nodes.js";
 import { DialError } from "./network/outbound.js";
@@ -95,7 +96,8 @@ export { issueToken } from "./token.js";
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
  * @property {boolean} [retryPosts] whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
  *   that handler learns of the failure at once
- * @property {Log} [log] the logger for connection events and exceptions, `console` by default
+ * @property {Log} [log] the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
+ *   `%` is doubled in a message that an exception follows
  */
 
 /**
@@ -239,7 +241,7 @@ export class Backend {
     this.#fixedNodes = Boolean(options.fixedNodes);
     this.#stayAtNode = Boolean(options.stayAtNode);
     this.#region = new BackendRegion(this.#registration.texts[1]);
-    this.#router = new Router(kinds, log, {
+    this.#router = new Router(kinds, safeLog(log), {
       maxMessage: this.#registration.maxMessage,
       grace: this.#registration.grace,
       keep: checkInteger("keep", keep, 1, 32 << 20),
