@@ -11,28 +11,36 @@ export class Presence {
   #host;
   /** The sessions that wait for `create`, each with a unique object by which an outdated timer is ignored. @type {Map<Session, object>} */
   #waiting = new Map();
+  /** The users who were online at the load and may still reconnect. */
+  #absent;
+  /** The sessions that `join` refused while absent users held seats. They get a second try. @type {Set<Session>} */
+  #standby = new Set();
 
   /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
   constructor(host, rejoinWait) {
     this.#host = host;
-    if (host.record.online.length) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
+    this.#absent = new Set(host.record.online);
+    if (this.#absent.size) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
   }
 
   /**
    * Runs the room's `join` and takes a session's user online, unless the user is online already. In a missing room, the session waits for
    * `create` instead. Throws a CloseError if the session has no user, or the room is being deleted or refuses the user.
+   * A refusal is only final once every absent user has reconnected or left.
    * @param {Session} session
    */
   async join(session) {
     const { record, instance } = this.#host, { user, name } = session;
     if (!user) throw new CloseError(REFUSED, "login-required");
+    this.#settleAbsent(user);
     if (record.online.includes(user)) return;
     if (record.phase === "deleted") throw new CloseError(TRY_LATER, "The room is being deleted");
     if (record.phase === "missing") return this.#awaitCreate(session);
 
     const online = Object.freeze([...record.online, user]);
     const { refused } = await this.#host.run({ name: "join", action: () => instance.object.join?.(), caller: { user, name }, online });
-    if (refused) throw new CloseError(REFUSED, refused);
+    if (refused && this.#absent.size) this.#standby.add(session);
+    else if (refused) throw new CloseError(REFUSED, refused);
   }
 
   /** Restarts a page's wait for a missing room, which that page may be about to create. Call it on a message or a reconnect. @param {Session} session */
@@ -43,8 +51,13 @@ export class Presence {
   /** Once the room has been created, runs the join of each session that has waited for that, and closes those whose join fails. */
   async admitWaiting() {
     if (this.#host.record.phase === "missing") return;
-    for (const session of this.#waiting.keys()) {
-      this.#waiting.delete(session);
+    await this.#admit(this.#waiting);
+  }
+
+  /** @param {Map<Session, object> | Set<Session>} sessions */
+  async #admit(sessions) {
+    for (const session of sessions.keys()) {
+      sessions.delete(session);
       try {
         await this.join(session);
       } catch (error) {
@@ -57,15 +70,21 @@ export class Presence {
   async leave(session) {
     const { record, room } = this.#host;
     this.#waiting.delete(session);
+    this.#standby.delete(session);
     if (record.phase === "missing" && !room.sessions.length) return room.delete(); // a made-up name leaves nothing in the store
     await this.#depart(session.user);
   }
 
   #dropAbsent() {
-    const { record, room } = this.#host, present = new Set(room.sessions.map(({ user }) => user));
-    for (const user of record.online) {
-      if (!present.has(user)) void room.do(() => this.#depart(user));
+    for (const user of this.#absent) {
+      void this.#host.room.do(() => this.#depart(user).finally(() => this.#settleAbsent(user)));
     }
+  }
+
+  /** Stops waiting for a user, and retries the standby sessions after the last one. @param {string} user */
+  #settleAbsent(user) {
+    const wasAbsent = this.#absent.delete(user);
+    if (wasAbsent && !this.#absent.size && this.#standby.size) void this.#host.room.do(() => this.#admit(this.#standby));
   }
 
   /**
