@@ -111,8 +111,9 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an accepted session ends
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection and may still resume, or has
  *   not answered its node for a few seconds
- * @property {(room: Room<R, S>, session: Session<S>, ...info: { gap: boolean }[]) => unknown} [reconnect] runs when the client is back after
- *   `disconnect`, always with one `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
+ * @property {((room: Room<R, S>, session: Session<S>, info?: any) => unknown)
+ *   & ((room: Room<R, S>, session: Session<S>, info: { gap: boolean }) => unknown)} [reconnect] runs when the client is back after
+ *   `disconnect`, always with `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
  * @property {(room: Room<R, S>) => unknown} [rejoined] runs once after `load`, when all users who were connected at the room's last commit have
  *   joined again, and at the latest after `rejoinWait`
  * @property {(room: Room<R, S>, session: Session<S>, message: Buffer) => unknown} [message] handles a message, which is then acknowledged

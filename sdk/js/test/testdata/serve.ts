@@ -64,7 +64,7 @@ serve(options, new Forum());
 
 // A program may forward `reconnect` with or without its third argument.
 const resuming: Handlers = {
-  reconnect(room, session, { gap }) {
+  reconnect(room, session, { gap }: Parameters<NonNullable<Handlers["reconnect"]>>[2]) {
     // @ts-expect-error gap is a boolean
     void gap.length;
   },
@@ -72,6 +72,10 @@ const resuming: Handlers = {
 serve(options, { reconnect: (room, session) => resuming.reconnect?.(room, session) });
 serve(options, { reconnect: (room, session, info) => resuming.reconnect?.(room, session, info) });
 serve(options, { reconnect: (room: Room, session: Session, info: { gap: boolean }) => info.gap });
+serve(options, { reconnect: (room, session, { gap }) => gap });
+declare const resume: (room: Room, session: Session, info: { gap: boolean }) => void;
+serve(options, { reconnect: (...args) => resume(...args) });
+serve(options, { reconnect: (room, session, ...info: { gap: boolean }[]) => resuming.reconnect?.(room, session, ...info) });
 
 // Without type arguments, the data have the type any.
 interface GameRoom extends Room { data: Game }
