@@ -1,4 +1,5 @@
 import { CloseError } from "../checks.js";
+import { Bypass } from "./bypass.js";
 import { Exchange, UNDELIVERED, UNHANDLED } from "./exchange.js";
 import { isParseError } from "./heads.js";
 import { isInquiry } from "../posts/inquiries.js";
@@ -58,9 +59,14 @@ export class RoomRequests {
     this.#router = router;
     /** @type {PostReceiver} */
     this.posts = new PostReceiver(room, router);
+    /** @type {Bypass} */
+    this.bypass = new Bypass(room, (exchange) => this.#takeFromQueue(exchange));
     this.#events = {
       maxBody: router.limits.maxMessage,
-      arrived: (exchange) => room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange))),
+      arrived: (exchange) => {
+        room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange)));
+        this.bypass.advance();
+      },
       ended: (exchange) => this.#remove(exchange),
       failed: (error) => router.log.error(`trunkline: exception in a response's body of room ${room.label}:`, error),
     };
@@ -98,6 +104,7 @@ export class RoomRequests {
     const run = head.post ? this.#postTask(exchange, Buffer.from(frame.client)) : () => this.#runWatched(exchange, caller);
     const task = () => this.#runUnderName(exchange, roomName, run);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
+    this.bypass.add(exchange, caller, roomName);
     if (this.#waiting.size + this.#uncommitted < MAX_WAITING) return void this.#waiting.set(exchange, task);
     exchange.prepare(Reply.tryLater("too many requests wait for this room; try later", ["retry-after", "1"])).send();
   }
@@ -189,6 +196,7 @@ export class RoomRequests {
     if (task) this.#room.dequeue(task); // bounds the room's memory while a handler hangs
     this.#waiting.delete(exchange);
     this.#begun.delete(exchange);
+    this.bypass.remove(exchange);
     this.#notify();
     this.#room.expiry.check(!exchange.head.wake);
   }
@@ -247,18 +255,28 @@ export class RoomRequests {
   }
 
   /**
-   * Reports whether a request may reach its handler: it is still open, the room is active, and the backend takes requests. The caller
+   * Reports whether a request may reach its handler: it is still waiting, the room is active, and the backend takes requests. The caller
    * leaves any other request open until the room has left, because the node would otherwise repeat it to this backend at once.
    * @param {Exchange} exchange
    */
   #mayBegin(exchange) {
-    return !exchange.ended && this.#room.phase === "active" && this.#router.intake === "open";
+    return this.#waiting.has(exchange) && this.#room.phase === "active" && this.#router.intake === "open";
   }
 
   /** @param {Exchange} exchange */
   #begin(exchange) {
     this.#waiting.delete(exchange);
     this.#begun.add(exchange);
+    this.bypass.remove(exchange);
+  }
+
+  /** Begins a request ahead of its turn, and reports whether that was possible. @param {Exchange} exchange */
+  #takeFromQueue(exchange) {
+    const task = this.#waiting.get(exchange);
+    if (!task || !this.#mayBegin(exchange)) return false;
+    this.#room.dequeue(task);
+    this.#begin(exchange);
+    return true;
   }
 
   /**

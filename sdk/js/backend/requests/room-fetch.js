@@ -8,11 +8,16 @@ import { allowManyListeners } from "../network/seeker.js";
 import { Uplink } from "../tunnel/uplink.js";
 /** @import { Frame } from "../codec.js" */
 /** @import { RoomState } from "../room/room.js" */
+/** @import { Caller } from "./requests.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
 
 /**
  * The options of `fetch`, and `timeout`: the milliseconds to wait for the whole response, 10,000 by default and at most 60,000.
- * @typedef {RequestInit & { timeout?: number }} FetchOptions
+ *
+ * `whileWaiting` lets rooms read each other without a deadlock. Until the fetch ends, it answers this room's GET requests from rooms and
+ * servers, instead of the `request` handler. It runs outside the room's queue and waits for no commit, so it must change nothing, and
+ * should reveal only committed data.
+ * @typedef {RequestInit & { timeout?: number, whileWaiting?: (request: Request, caller: Caller) => Response | Promise<Response> }} FetchOptions
  */
 
 const TIMEOUT_MS = 10_000, MAX_TIMEOUT_MS = 60_000;
@@ -41,7 +46,7 @@ class Interruption extends FetchFailure {}
  * @returns {Promise<Response>}
  */
 export async function fetchFromRoom(room, target, path, options) {
-  const { timeout = TIMEOUT_MS } = options;
+  const { timeout = TIMEOUT_MS, whileWaiting } = options;
   const signal = options instanceof Request ? undefined : options.signal; // a caller who hangs up must not make the handler throw
   checkText("target", target, 1, 64);
   checkInteger("timeout", timeout, 1, MAX_TIMEOUT_MS);
@@ -49,6 +54,7 @@ export async function fetchFromRoom(room, target, path, options) {
 
   const fetches = TunnelFetches.of(room.copiedOn ?? room.uplink.tunnel);
   const limit = limitFetch(room, timeout, signal);
+  const stopAnswering = whileWaiting && room.requests.bypass.open(whileWaiting);
   try {
     const message = encodeRequest(target, request, await readBody(request, limit.signal));
     if (room.finished) throw new FetchFailure("the asking room has left this backend");
@@ -64,6 +70,7 @@ export async function fetchFromRoom(room, target, path, options) {
     throw Object.assign(new Error(`fetch ${rooms}: ${error.message}`), { name: error.name });
   } finally {
     limit.stop();
+    stopAnswering?.();
   }
 }
 
