@@ -41,6 +41,9 @@ export class Link {
   #awaitedSync = 0;
   #isConnected = false;
   #isOutdated = false;
+  #viewFailed = false;
+  /** @type {WaitReason | undefined} */
+  #sessionWaiting;
   /** @type {Promise<void> | undefined} */
   #closing;
   #onIdle = () => {};
@@ -99,7 +102,7 @@ export class Link {
   receive(text) {
     if (this.snapshot.status === "closed") return;
     /** @type {Down} */
-    const { sync = 0, version, life, deleted, view, patches = [], events = [], replies = [] } = JSON.parse(text);
+    const { sync = 0, version, life, deleted, viewFailed, view, patches = [], events = [], replies = [] } = JSON.parse(text);
     const isValid = sync === this.#awaitedSync; // either the awaited answer, or an ordinary message while none is awaited
     if (isValid && sync) {
       this.#awaitedSync = 0;
@@ -108,7 +111,9 @@ export class Link {
       this.#isOutdated = version !== this.#expected.version;
     }
 
+    this.#viewFailed = viewFailed ?? (this.#viewFailed && !sync);
     if (isValid) this.#show(view, patches);
+    else this.#update({});
     for (const [event, data] of this.#isOutdated ? [] : events) this.#emit(event, data);
     if (!isValid) return;
 
@@ -123,7 +128,8 @@ export class Link {
   noteConnection(isConnected, waiting) {
     if (this.snapshot.status === "closed") return;
     this.#isConnected = isConnected;
-    this.#update({ waiting });
+    this.#sessionWaiting = waiting;
+    this.#update({});
   }
 
   /**
@@ -174,7 +180,7 @@ export class Link {
     this.#calls = this.#calls.filter(({ n, call, resolve, reject }) => {
       const reply = n ? replies.find((each) => each.n === n) : undefined;
       if (reply?.refused) reject(new Refusal(reply.refused, reply.detail));
-      else if (reply?.failed) reject(new CallError("failed", `${call} has thrown; see the backend's log`));
+      else if (reply?.failed) reject(new CallError("failed", `${call} ${reply.timedOut ? "timed out" : "has thrown"}; see the backend's log`));
       else if (reply) resolve(reply.value);
       else if (n && n < sync) reject(new CallError("unknown", `the room has no reply to ${call}`));
       else return true;
@@ -226,7 +232,10 @@ export class Link {
     const before = this.snapshot, next = { ...before, ...changes };
     /** @type {Status} */
     const whileOpen = this.#isOutdated ? "outdated" : next.state === undefined ? "connecting" : this.#isConnected ? "connected" : "reconnecting";
-    if (next.status !== "closed") next.status = whileOpen;
+    if (next.status !== "closed") {
+      next.status = whileOpen;
+      next.waiting = this.#sessionWaiting ?? (this.#viewFailed ? "view-failed" : undefined);
+    }
     if (next.state === before.state && next.status === before.status && next.waiting === before.waiting) return;
     this.snapshot = next;
     this.#emit("");

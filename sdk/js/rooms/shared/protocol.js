@@ -16,7 +16,7 @@
 
 /**
  * How a room's function has ended: with a value, with a refusal's code and detail, or as failed. A result of undefined leaves it empty.
- * @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true }} Outcome
+ * @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true, timedOut?: true }} Outcome
  */
 /** @typedef {Outcome & { n: number }} Reply */
 /** @typedef {[name: string, data?: unknown]} EventMessage */
@@ -28,6 +28,7 @@
  * @property {number} [version] of the room's kind, in the answer to a sync
  * @property {string} [life] distinguishes the room from others that have had its name, in the answer to a sync
  * @property {true} [deleted] the room has deleted itself, and runs no further call. The page should leave
+ * @property {boolean} [viewFailed] whether the user's view throws. It holds until the next such field or the answer to a sync
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
  * @property {EventMessage[]} [events]
