@@ -7,6 +7,7 @@ import { readRoom } from "../backend/backend.js";
 import { isId } from "../backend/store/inspect.js";
 import { memoryBucket } from "../backend/testing/backend.js";
 import { inSDK } from "../generate.js";
+import { handlersOf } from "../rooms/server/handlers.js";
 import { startGame } from "../rooms/server/testing.js";
 import { BINARY } from "./node.js";
 import { tempDir } from "./stores.js";
@@ -81,3 +82,20 @@ export function typedProject(t) {
   for (const name of ["@types", "valibot", "ws", "zod"]) symlinkSync(inSDK("node_modules", name), join(folder, "node_modules", name));
   return folder;
 }
+
+/** Loads a typed room without a node or a store. Its `run` runs a function as one of the room's own, and passes it the room's object. */
+export function loadAlone(Class, { saved, ...options } = {}) {
+  const warnings = [], { kinds } = handlersOf({ test: Class }, { log: { warn: (line) => warnings.push(line) }, ...options });
+  const room = { name: "test", saved, alarm: null, track: (_, action) => action(), checkPosts() {}, committed: async () => false, do() {} };
+  kinds.test.load(room);
+  const { host } = room.data;
+  return {
+    warnings,
+    get state() { return host.record.state; },
+    run: (action, access) => host.run({ name: "act", action: () => action(host.instance.object), returns: true, access }),
+  };
+}
+
+/** Returns the properties of the built-in objects that a client's key can lead to. */
+export const describeBuiltins = () => [Object, Array, Function, Object.prototype, Array.prototype, Function.prototype, {}.toString, [].push]
+  .map((object) => Object.entries(Object.getOwnPropertyDescriptors(object)).sort(([a], [b]) => a.localeCompare(b)));

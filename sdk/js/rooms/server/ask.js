@@ -3,31 +3,56 @@
 
 import { Refusal } from "../shared/errors.js";
 import { decodeUse } from "./posts.js";
-/** @import { Caller, Room } from "@trunkline/backend" */
+/** @import { Caller } from "@trunkline/backend" */
 /** @import { Outcome } from "../shared/protocol.js" */
 /** @import { Host } from "./host.js" */
+/** @import { Moment, Run } from "./run.js" */
 
 /** The HTTP status with which a room refuses an `ask`. It is an error, so that the request does not put a missing room into the store. */
 const STATUS_OF_REFUSAL = 422;
+/** Counts the asks in a chain. Methods that ask each other in a circle fail beyond MAX_DEPTH, instead of recursing forever. */
+const DEPTH_HEADER = "ask-depth", MAX_DEPTH = 8;
 
-/** @param {Room} room @param {string} target @param {string} question */
-export async function askRoom(room, target, question) {
-  if (target === room.name) throw new Error("a room cannot ask itself; call the method directly");
-  const response = await room.fetch(target, `/?${new URLSearchParams({ ask: question })}`);
-  if (!response.ok && response.status !== STATUS_OF_REFUSAL) throw new Error(`ask ${target}: status ${response.status}: ${await response.text()}`);
+/** @param {Host} host @param {string} target @param {string} question @param {Run} run */
+export async function askRoom(host, target, question, run) {
+  if (target === host.room.name) throw new Error("a room cannot ask itself; call the method directly");
+  const response = await host.room.fetch(target, `/?${new URLSearchParams({ ask: question })}`, {
+    headers: run.depth ? { [DEPTH_HEADER]: String(run.depth) } : undefined,
+    whileWaiting: (request, caller) => answerWhileBlocked(host, request, caller),
+  });
+  if (!response.ok && response.status !== STATUS_OF_REFUSAL) {
+    throw new Error(`ask ${JSON.stringify(target)}: status ${response.status}: ${await response.text()}`);
+  }
 
   const { value, refused, detail } = /** @type {Outcome} */ (await response.json());
   if (refused) throw new Refusal(refused, detail);
   return value;
 }
 
-/** @param {Host} host @param {Request} request @param {Caller} caller */
-export async function answer(host, request, caller) {
+/** @param {Host} host @param {Request} request @param {Caller} caller @param {Moment} [moment] the current one by default */
+export async function answer(host, request, caller, moment) {
   if (!caller.server) return new Response("only the app's rooms and servers can ask a typed room", { status: 403 });
   const use = request.method === "GET" && decodeUse(new URL(request.url).searchParams.get("ask") ?? "");
   if (!use) return new Response('ask a typed room with GET and ?ask=["method", argument, ...]', { status: 400 });
 
   const action = () => host.instance.method(use.method)(...use.args);
-  const outcome = await host.runIfPresent({ name: use.method, action, returns: true, access: "read" });
+  const outcome = await host.runIfPresent({ name: use.method, action, returns: true, access: "read", moment, depth: depthOf(request) + 1 });
   return Response.json(outcome, { status: outcome.refused ? STATUS_OF_REFUSAL : 200 });
 }
+
+/**
+ * Answers from the last committed state, because the room that asks may be the one that this room is waiting for.
+ * @param {Host} host @param {Request} request @param {Caller} caller
+ */
+async function answerWhileBlocked(host, request, caller) {
+  if (depthOf(request) >= MAX_DEPTH) return new Response("the asked methods keep asking each other", { status: 508 });
+  try {
+    return await answer(host, request, caller, host.publisher.committed);
+  } catch (error) {
+    host.report(error);
+    return new Response("the asked method threw; see the backend's log", { status: 500 });
+  }
+}
+
+/** @param {Request} request */
+const depthOf = (request) => Number(request.headers.get(DEPTH_HEADER)) || 0;

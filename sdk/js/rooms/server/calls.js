@@ -4,6 +4,7 @@ import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
 import { checkJSON } from "../shared/json.js";
 import { MAX_CALL, REFUSED } from "../shared/protocol.js";
+import { FunctionError } from "./reporter.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Outcome, Up } from "../shared/protocol.js" */
@@ -28,6 +29,9 @@ export async function receiveMessage(host, session, data) {
   let outcome = { failed: true };
   try {
     outcome = await runCall(host, session, call, input);
+  } catch (error) {
+    if (error instanceof FunctionError && error.timedOut) outcome.timedOut = true;
+    throw error;
   } finally { // refusals and failures are stored too, because a second run could have another outcome
     const reply = { n, ...outcome };
     replies.add(user, page, reply);
@@ -53,19 +57,27 @@ function runCall(host, { user, name: userName }, name, input) {
   // In an existing room, refuse the call of a user who is not online, because that user has not passed `join`.
   if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" };
 
-  const action = async () => call.run(call.schema && await validate(call.schema, input));
+  const action = () => call.schema ? withValid(call.schema, input, (value) => call.run(value)) : call.run(undefined);
   return host.runIfPresent({ name, action, caller: { user, name: userName }, returns: true });
 }
 
-/** @param {StandardSchemaV1} schema @param {unknown} input */
-async function validate(schema, input) {
+/**
+ * Validates an input and passes it to `use`. With a synchronous schema it does not yield, so no other room runs in the middle of a call.
+ * @param {StandardSchemaV1} schema @param {unknown} input @param {(value: unknown) => unknown} use
+ */
+function withValid(schema, input, use) {
   try {
     checkJSON(input, "input"); // a schema may let any key and any depth pass
   } catch (error) {
     throw new Refusal("invalid-input", /** @type {Error} */ (error).message);
   }
 
-  const result = await schema["~standard"].validate(input);
+  const result = schema["~standard"].validate(input);
+  return "then" in result ? result.then((settled) => use(valueOf(settled))) : use(valueOf(result));
+}
+
+/** @param {StandardSchemaV1.Result<unknown>} result */
+function valueOf(result) {
   if (!result.issues) return result.value;
   const [{ path = [], message }] = result.issues, keys = path.map((part) => String(typeof part === "object" ? part.key : part));
   throw new Refusal("invalid-input", `${["input", ...keys].join(".")}: ${message}`);

@@ -2,13 +2,17 @@ import { CloseError } from "@trunkline/backend";
 import { REFUSED, nameOf } from "../shared/protocol.js";
 import { Alarm } from "./alarm.js";
 import { answer } from "./ask.js";
+import { recordBuiltins } from "./builtins.js";
 import { receiveMessage } from "./calls.js";
 import { Host } from "./host.js";
 import { Kind } from "./kind.js";
 import { receiveFailure, receivePost } from "./posts.js";
 import { Presence } from "./presence.js";
+import { Reporter } from "./reporter.js";
 /** @import { Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
+/** @import { Settings } from "./host.js" */
+/** @import { ErrorContext } from "./reporter.js" */
 
 /** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
 /**
@@ -16,16 +20,29 @@ import { Presence } from "./presence.js";
  * @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded
  */
 
+/**
+ * The options that typed rooms add to those of @trunkline/backend.
+ * @typedef {object} RoomOptions
+ * @property {number} [functionTimeout] the milliseconds after which an async function fails, and changes nothing. There is no limit by default
+ * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker
+ */
+
+/** The longest delay of a timer. */
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 /** The default of the option `rejoinWait`, as in @trunkline/backend. */
 const REJOIN_WAIT_MS = 10_000;
 
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter">} [options] those that `serve` gets
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & RoomOptions} [options] the first three as `serve` gets them
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity } = {}) {
+export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity, log = console, functionTimeout, onError } = {}) {
+  if (functionTimeout !== undefined && !(typeof functionTimeout === "number" && functionTimeout >= 1 && functionTimeout <= MAX_TIMEOUT_MS)) {
+    throw new RangeError(`invalid functionTimeout ${functionTimeout}: use 1 to ${MAX_TIMEOUT_MS} milliseconds, or omit it for no limit`);
+  }
+  if (onError !== undefined && typeof onError !== "function") throw new TypeError("invalid onError: pass a function (error, context) => …");
   if (releaseAfter <= rejoinWait) throw new RangeError(`releaseAfter must exceed the rejoinWait of ${rejoinWait} ms, or users who leave during a crash stay online`);
   if (typeof rooms !== "object" || !rooms) throw new TypeError("missing rooms: pass an object with a class for each kind, such as { lobby: Lobby }");
 
@@ -37,17 +54,19 @@ export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = 
     names.set(Class, name);
   }
 
-  const typed = [...names].map(([Class, name]) => [name, handlersOfKind(new Kind(name, Class, names), rejoinWait)]);
+  recordBuiltins();
+  const settings = { rejoinWait, functionTimeout, reporter: new Reporter(log, onError) };
+  const typed = [...names].map(([Class, name]) => [name, handlersOfKind(new Kind(name, Class, names), settings)]);
   return { kinds: { ...rooms, ...Object.fromEntries(typed) } };
 }
 
-/** @param {Kind} kind @param {number} rejoinWait @returns {Handlers<Loaded>} */
-function handlersOfKind(kind, rejoinWait) {
+/** @param {Kind} kind @param {Settings} settings @returns {Handlers<Loaded>} */
+function handlersOfKind(kind, settings) {
   return {
     create() {
       throw new CloseError(REFUSED, `a typed room has a name; join "${kind.name}:ID"`);
     },
-    load: (room) => load(kind, room, rejoinWait),
+    load: (room) => load(kind, room, settings),
     save: ({ data }) => data.host.record.encode(),
     join: ({ data }, session) => data.presence.join(session),
     leave: ({ data }, session) => data.presence.leave(session),
@@ -65,17 +84,20 @@ function handlersOfKind(kind, rejoinWait) {
     request: ({ data }, request, caller) => answer(data.host, request, caller),
     alarm: ({ data }, { retries }) => data.alarm.fire(retries),
     // An exception has changed nothing, so the room continues. If `postFailed` has thrown, it reloads, so that the SDK calls that again.
-    error: (_room, _error, { handler }) => handler === "postFailed" ? "reload" : "continue",
+    error(room, error, { handler, session }) {
+      settings.reporter.notify(error, { room: room.name, function: kind.name, user: session?.user });
+      return handler === "postFailed" ? "reload" : "continue";
+    },
   };
 }
 
-/** @param {Kind} kind @param {Room<Loaded>} room @param {number} rejoinWait */
-function load(kind, room, rejoinWait) {
+/** @param {Kind} kind @param {Room<Loaded>} room @param {Settings} settings */
+function load(kind, room, settings) {
   const id = room.name.slice(kind.name.length + 1);
   if (room.name !== nameOf(kind.name, id)) throw new CloseError(REFUSED, "not-found"); // "lobby:" would be a second "lobby"
 
-  const host = new Host(kind, room, id), { record, instance } = host;
-  room.data = { host, presence: new Presence(host, rejoinWait), alarm: new Alarm(host) };
+  const host = new Host(kind, room, id, settings), { record, instance } = host;
+  room.data = { host, presence: new Presence(host, settings.rejoinWait), alarm: new Alarm(host) };
   if (!kind.tickEvery) return;
   room.every(kind.tickEvery, (elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed) }));
 }

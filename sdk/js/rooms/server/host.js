@@ -1,24 +1,29 @@
+import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
 import { checkJSON, copyJSON } from "../shared/json.js";
 import { askRoom } from "./ask.js";
+import { BuiltinWatch } from "./builtins.js";
 import { Publisher } from "./publisher.js";
 import { RoomRecord } from "./record.js";
+import { FunctionError, LateUseError } from "./reporter.js";
 import { Run } from "./run.js";
+import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
 /** @import { Room } from "@trunkline/backend" */
 /** @import { Outcome } from "../shared/protocol.js" */
-/** @import { Kind } from "./kind.js" */
+/** @import { Instance, Kind } from "./kind.js" */
 /** @import { Change } from "./publisher.js" */
-/** @import { Caller, Moment, Surroundings } from "./run.js" */
+/** @import { Reporter } from "./reporter.js" */
+/** @import { Caller, Invocation, Moment, Surroundings } from "./run.js" */
 
 /**
- * @typedef {object} Step
- * @property {string} name the function's name. `create` and the functions in WITHOUT_CALLER have rules of their own
+ * @typedef {object} Action
  * @property {() => unknown} action
- * @property {Caller} [caller]
  * @property {readonly string[]} [online] replaces the room's list if the function succeeds
  * @property {boolean} [returns] whether the caller gets the result
- * @property {"read" | "write"} [access]
+ * @property {Moment} [moment] what a read-only function sees instead of the current room
  */
+/** A function to run. `create` and the names in WITHOUT_CALLER have rules of their own. @typedef {Invocation & Action} Step */
+/** @typedef {{ rejoinWait: number, functionTimeout?: number, reporter: Reporter }} Settings */
 
 /** The size limit of a call's result as JSON, in bytes, because results are saved. The answer to an `ask` is not saved, and is exempt. */
 const MAX_RESULT = 32 << 10;
@@ -31,36 +36,40 @@ const LAST_REPLIES_MS = 10_000;
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export class Host {
   #surroundings;
+  #timeout;
   #hasReportedLateUse = false;
 
   /**
    * Creates a room's object, its RoomRecord from the saved content, and its Publisher. It throws if the room cannot be loaded.
-   * @param {Kind} kind @param {Room} room @param {string} id
+   * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings
    */
-  constructor(kind, room, id) {
+  constructor(kind, room, id, { functionTimeout, reporter }) {
     this.kind = kind;
     this.room = room;
+    this.#timeout = functionTimeout;
     /** @type {Surroundings} */
     this.#surroundings = {
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfEvent: (event) => this.instance.eventNames.get(event) ?? "",
       sessions: () => room.sessions,
-      ask: (target, question) => askRoom(room, target, question),
-      runAfterEnd: () => this.#runAfterEnd(),
+      ask: (target, question, run) => askRoom(this, target, question, run),
+      warn: (name, topic, text) => reporter.warn(`${kind.name}.${name}`, topic, text),
+      runAfterEnd: (ended) => this.#runAfterEnd(ended),
     };
 
-    this.instance = kind.instantiate(id, this.#surroundings);
-    this.record = new RoomRecord(kind, this.instance, room.saved);
-    this.publisher = new Publisher(room, { version: kind.version, life: this.record.life }, {
+    /** @type {Instance} */
+    this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.#surroundings));
+    this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
+    this.publisher = new Publisher(room, this.#moment, { version: kind.version, life: this.record.life }, {
       viewerOf: (moment) => ({ user, name }, before) => this.#viewOf(moment, { user, name }, before),
-      report: (error) => this.report(error),
+      watch: (showAll) => this.#watchViews(showAll),
     });
   }
 
   /** @returns {Moment} */
   get #moment() {
-    const { state, online, phase } = this.record, isDeleted = phase === "deleted";
-    return { state, online, isDeleted, alarmAt: isDeleted ? null : this.room.alarm }; // the alarm of a deleted room is not the game's
+    const { state, online, phase } = this.record;
+    return { state, online, phase, alarmAt: phase === "deleted" ? null : this.room.alarm }; // the alarm of a deleted room is not the game's
   }
 
   /**
@@ -69,38 +78,24 @@ export class Host {
    * @param {Step} step
    * @returns {Promise<Outcome>}
    */
-  async run({ name, action, caller = {}, online = this.record.online, returns = false, access = "write" }) {
-    const run = new Run(this.#surroundings, { ...this.#moment, online }, caller, access);
-    try {
-      const result = await run.enter(action);
-      if (result instanceof Refusal) return outcomeOf(result);
-      if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
-
-      const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
-      if (access === "write") this.#apply(run, value);
-      return { value };
-    } catch (error) {
-      if (error instanceof Refusal && !WITHOUT_CALLER.includes(name)) return outcomeOf(error);
-      throw this.#describe(name, access, error);
-    } finally {
-      run.hasEnded = true;
-    }
+  run(step) {
+    const { kind, instance, room } = this;
+    const name = step.name in instance.object ? `${kind.name}.${step.name}` : kind.name; // an unknown name may be a client's text
+    return room.track(name, () => this.#execute(step));
   }
 
   /**
    * Runs a function like `run`, but refuses it if the room is deleted or missing. A `create` that succeeds makes a missing room present
    * instead, and is refused if the room exists.
    * @param {Step} step
+   * @returns {Promise<Outcome>}
    */
-  async runIfPresent(step) {
-    const { record } = this, creates = step.name === "create" && step.access !== "read";
-    if (record.phase === "deleted") return { refused: "deleted" };
-    if (record.phase === "missing" && !creates) return { refused: "not-found" };
-    if (record.phase === "present" && creates && this.kind.needsCreate) return { refused: "exists" };
-
-    const outcome = await this.run(step);
-    if (record.phase === "missing" && !outcome.refused) record.phase = "present";
-    return outcome;
+  runIfPresent(step) {
+    const { phase } = step.moment ?? this.record, creates = step.name === "create" && step.access !== "read";
+    if (phase === "deleted") return Promise.resolve({ refused: "deleted" });
+    if (phase === "missing" && !creates) return Promise.resolve({ refused: "not-found" });
+    if (phase === "present" && creates && this.kind.needsCreate) return Promise.resolve({ refused: "exists" });
+    return this.run(step);
   }
 
   /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */
@@ -116,6 +111,63 @@ export class Host {
     void this.room.do(() => {
       throw error;
     });
+  }
+
+  /**
+   * A synchronous function ends without yielding, so that no other room sees its writes to borrowed objects.
+   * @param {Step} step @returns {Promise<Outcome>}
+   */
+  async #execute(step) {
+    const { name, action, moment = this.#moment, online = moment.online, returns, access } = step;
+    const run = new Run(this.#surroundings, { ...moment, online }, step);
+    if (access === "read") run.builtins.arm(); // its state has no guard
+    let result;
+    try {
+      try {
+        result = run.enter(action);
+        if (isThenable(result)) result = await withTimeout(result, this.#timeout);
+      } finally {
+        run.builtins.check();
+      }
+      if (result instanceof Refusal) return outcomeOf(result);
+      if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
+
+      const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
+      if (access !== "read") this.#apply(run, value);
+      return { value };
+    } catch (error) {
+      if (error instanceof Refusal && !WITHOUT_CALLER.includes(name)) return outcomeOf(error);
+      if (error instanceof FunctionTimeout) run.end(Promise.resolve(result));
+      throw new FunctionError(this.kind.name, step, run.explain(error));
+    } finally {
+      if (!run.hasEnded) run.end();
+    }
+  }
+
+  /** Runs synchronous game code that has no draft. @template T @param {string} name @param {() => T} action @returns {T} */
+  #attempt(name, action) {
+    return this.room.track(`${this.kind.name}.${name}`, () => {
+      const builtins = new BuiltinWatch();
+      builtins.arm();
+      try {
+        try {
+          return action();
+        } finally {
+          builtins.check();
+        }
+      } catch (error) {
+        throw error instanceof FunctionError || error instanceof CloseError ? error : new FunctionError(this.kind.name, { name }, error);
+      }
+    });
+  }
+
+  /** @param {() => void} showAll */
+  #watchViews(showAll) {
+    try {
+      this.#attempt("view", showAll);
+    } catch (error) {
+      this.report(error);
+    }
   }
 
   /**
@@ -138,41 +190,40 @@ export class Host {
     for (const { target, data } of run.posts) room.post(target, data);
     record.state = state;
     record.online = run.online;
-    if (run.isDeleting) record.phase = "deleted";
+    record.phase = run.isDeleting ? "deleted" : run.name === "create" ? "present" : before.phase;
 
-    const showsChange = state !== before.state || run.online !== before.online || movesAlarm || run.isDeleting;
+    const showsChange = state !== before.state || run.online !== before.online || movesAlarm || record.phase !== before.phase;
     if (showsChange || run.events.length || run.posts.length) this.publish({ events: run.events });
   }
 
   /** @param {Moment} moment @param {Caller} viewer @param {unknown} before the viewer's previous view */
   #viewOf(moment, viewer, before) {
-    const run = new Run(this.#surroundings, moment, viewer, "read");
+    /** @type {Invocation} */
+    const invocation = { name: "view", caller: viewer, access: "read" };
+    const run = new Run(this.#surroundings, moment, invocation);
     try {
       const view = run.enter(() => checkJSON(this.instance.object.view?.(), "view", before)) ?? null;
       return { view, isPersonal: run.hasReadCaller };
     } catch (error) {
-      throw this.#describe("view", "read", error);
+      throw new FunctionError(this.kind.name, invocation, error);
     } finally {
-      run.hasEnded = true;
+      run.end();
     }
   }
 
   /**
    * Returns a run without effect, for code that uses the room after its function has returned. It reports the room's first such use as an
    * error, but does not throw, because an exception in a timer would end the process.
+   * @param {Run} [ended]
    */
-  #runAfterEnd() {
-    if (!this.#hasReportedLateUse) {
-      this.report(new Error(`${this.kind.name}: code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer`));
+  #runAfterEnd(ended) {
+    if (!this.#hasReportedLateUse && !ended?.hasTimedOut) {
+      this.report(new LateUseError(this.kind.name, ended));
+      this.#hasReportedLateUse = true;
     }
-    this.#hasReportedLateUse = true;
-    return new Run(this.#surroundings, this.#moment, {}, "write");
-  }
-
-  /** @param {string} name @param {"read" | "write"} access @param {unknown} cause */
-  #describe(name, access, cause) {
-    const what = `${this.kind.name}.${name}${access === "read" ? ", which may only read," : ""}`;
-    return new Error(`${what} has thrown, and has changed nothing${cause instanceof Error ? `: ${cause.message}` : ""}`, { cause });
+    const run = new Run(this.#surroundings, this.#moment, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
+    run.end();
+    return run;
   }
 }
 

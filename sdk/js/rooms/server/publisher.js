@@ -19,9 +19,14 @@ import { Views } from "./views.js";
  * @typedef {object} Seat
  * @property {unknown} [view] the view that the page currently has
  * @property {Moment} [moment] what that view shows
+ * @property {boolean} [viewFailed] whether the page was told that its view throws
  * @property {Down} owed the answers that the page gets with its next view
  */
-/** @typedef {{ viewerOf(moment: Moment): Viewer, report(error: unknown): void }} Source */
+/**
+ * @typedef {object} Source
+ * @property {(moment: Moment) => Viewer} viewerOf
+ * @property {(showAll: () => void) => void} watch runs one round of views, and reports its exception
+ */
 
 /** The pause before a view that has thrown is tried again. */
 const RETRY_MS = 1000;
@@ -38,8 +43,13 @@ export class Publisher {
   /** @type {NodeJS.Timeout | undefined} */
   #retry;
 
-  /** @param {Room} room @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync @param {Source} source */
-  constructor(room, identity, source) {
+  /**
+   * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+   * @param {Source} source
+   */
+  constructor(room, loaded, identity, source) {
+    /** The room as of its last commit. */
+    this.committed = loaded;
     this.#room = room;
     this.#identity = identity;
     this.#source = source;
@@ -54,6 +64,7 @@ export class Publisher {
       if (!isStored) return; // the room has left, and its pages will ask the next backend
       if (!this.#due.length) queueMicrotask(() => this.flush()); // after the other changes of the same commit
       this.#due.push(change);
+      this.committed = change.moment;
     });
   }
 
@@ -62,7 +73,7 @@ export class Publisher {
     const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
     if (!moment) return;
     for (const change of changes) this.#owe(change);
-    this.#show(moment, changes.filter(({ events }) => events?.length));
+    this.#source.watch(() => this.#show(moment, changes.filter(({ events }) => events?.length)));
   }
 
   /** @param {Change} change */
@@ -75,11 +86,11 @@ export class Publisher {
     owed.replies.push(...replies);
   }
 
-  /** @param {Moment} moment @param {Change[]} withEvents */
+  /** Updates every page that it can, and then throws the first exception. @param {Moment} moment @param {Change[]} withEvents */
   #show(moment, withEvents) {
     const views = new Views(this.#source.viewerOf(moment)), online = new Set(moment.online);
     clearTimeout(this.#retry);
-    let hasFailed = false;
+    const errors = [];
 
     for (const session of this.#room.sessions) {
       const seat = this.#seats.get(session), events = eventsFor(session.user, withEvents);
@@ -87,16 +98,28 @@ export class Publisher {
         if (!seat) send(session, events);
         else showSeat(session, seat, moment, events, online.has(session.user) ? views : undefined);
       } catch (error) {
-        // If a page's view throws, keep its session: closing it would run the user's `leave`, which no later bug fix could undo. Keep
-        // its newest replies for the retry, up to the number of calls that a page may have open, and report only the first error.
-        seat?.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
-        if (!hasFailed) this.#source.report(error);
-        hasFailed = true;
+        errors.push(error);
+        if (seat) holdSeat(session, seat);
       }
     }
 
-    if (hasFailed) this.#retry = setTimeout(() => this.#room.signal.aborted || this.#show(moment, []), RETRY_MS).unref();
+    if (!errors.length) return;
+    this.#retry = setTimeout(() => this.#room.signal.aborted || this.#source.watch(() => this.#show(moment, [])), RETRY_MS).unref();
+    throw errors[0];
   }
+}
+
+/**
+ * Tells a page that its view failed, and keeps its newest replies for the retry. Closing the session would run the user's `leave`, which no
+ * later bug fix could undo.
+ * @param {Session} session @param {Seat} seat
+ */
+function holdSeat(session, seat) {
+  seat.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
+  try {
+    if (!seat.viewFailed) send(session, { viewFailed: true });
+    seat.viewFailed = true;
+  } catch { /* the send buffer is full, so the retry tells the page */ }
 }
 
 /**
@@ -106,8 +129,9 @@ export class Publisher {
  */
 function showSeat(session, seat, moment, events, views) {
   const next = views && !isSame(moment, seat.moment) ? views.next(session, seat.view) : undefined;
-  send(session, { ...seat.owed, ...next?.update, ...events, ...moment.isDeleted && { deleted: true } });
+  send(session, { ...seat.owed, ...next?.update, ...events, ...moment.phase === "deleted" && { deleted: true }, ...seat.viewFailed && { viewFailed: false } });
   seat.owed = {};
+  seat.viewFailed = false;
   if (next) Object.assign(seat, { view: next.view, moment });
 }
 

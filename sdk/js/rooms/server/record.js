@@ -1,9 +1,10 @@
 // Encodes, decodes and migrates a typed room's content in the store. Every later release must be able to read this format.
 
 import { randomBytes } from "node:crypto";
-import { copyJSON, isRecord } from "../shared/json.js";
+import { checkJSON, isRecord } from "../shared/json.js";
+import { seal } from "./draft.js";
+import { originalOf } from "./loans.js";
 import { Replies } from "./replies.js";
-import { seal } from "./run.js";
 /** @import { Definition } from "../shared/types.js" */
 /** @import { Instance, Kind } from "./kind.js" */
 /** @import { SavedReplies } from "./replies.js" */
@@ -28,6 +29,8 @@ import { seal } from "./run.js";
  * @property {SavedReplies} replies
  */
 
+/** Runs a function of the game under its name. @typedef {<T>(name: string, action: () => T) => T} Attempt */
+
 const FORMAT = 1;
 const START = Buffer.from('{"typedRoom":');
 
@@ -39,10 +42,10 @@ export class RoomRecord {
   /**
    * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
    * release, and the room then stays in the store as it is.
-   * @param {Kind} kind @param {Instance} instance @param {Buffer} [content]
+   * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
    */
-  constructor(kind, { object, firstState }, content) {
-    const first = /** @type {object} */ (copyJSON(firstState, "state")); // rooms must not share a constant
+  constructor(kind, { object, firstState }, content, attempt) {
+    const first = ownCopy(firstState);
     this.#version = kind.version;
     this.#fields = isRecord(first) ? Object.keys(first) : [];
 
@@ -55,7 +58,7 @@ export class RoomRecord {
     this.life = saved.life;
     /** @type {Phase} */
     this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
-    this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object), first, saved.fields) : first);
+    this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object, attempt), first, saved.fields) : first);
     /** @type {readonly string[]} */
     this.online = Object.freeze(saved.online);
     this.replies = new Replies(saved.replies);
@@ -78,16 +81,26 @@ function decode(content, blank) {
   return isTyped ? JSON.parse(String(content)) : { ...blank, version: 0, phase: "present", state: content, fields: [] };
 }
 
-/** @param {Saved} saved @param {Kind} kind @param {Definition} object @returns {unknown} */
-function migrate({ state, version }, kind, object) {
+/** @param {Saved} saved @param {Kind} kind @param {Definition} object @param {Attempt} attempt @returns {unknown} */
+function migrate({ state, version }, kind, object, attempt) {
   if (version === kind.version) return state;
   const versions = `the saved ${kind.name} has version ${version}, and its class has version ${kind.version}`;
   const name = version < kind.version ? "migrate" : "migrateBack", convert = object[name];
-  if (!convert) throw new Error(`${versions}; ${name === "migrate" ? "" : "deploy the later release, or "}add ${name}(saved, version)`);
 
-  const migrated = convert.call(object, state, version);
-  if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
-  return migrated;
+  return attempt(name, () => {
+    if (!convert) throw new Error(`${versions}; ${name === "migrate" ? "" : "deploy the later release, or "}add ${name}(saved, version)`);
+    const migrated = convert.call(object, state, version);
+    if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
+    return ownCopy(migrated);
+  });
+}
+
+/**
+ * Copies a state, so that rooms neither share nor freeze a module's constant. It omits another room's pending writes to such a constant.
+ * @param {unknown} state @returns {object}
+ */
+function ownCopy(state) {
+  return JSON.parse(JSON.stringify(checkJSON(state, "state"), (_, value) => originalOf(value)));
 }
 
 /**

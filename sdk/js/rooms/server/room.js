@@ -96,7 +96,7 @@ export class Room {
 
   /**
    * Returns an object with the methods of another room. Calling one runs it there, where it may only read, and resolves with its result.
-   * This room stands still until the answer comes. A refusal is thrown.
+   * This room is blocked until the answer comes. A refusal is thrown.
    * @template R @param {RoomClass<R>} kind @param {string} [id]
    * @returns {Asks<R>}
    */
@@ -151,11 +151,24 @@ export function call(schema, run) {
  */
 export class RoomEvent {
   /**
-   * Sends the event after the commit of the running function.
+   * Sends the event to all users, after the commit of the running function.
    * @param {Data} data
-   * @param {string} [user] its only receiver. By default, all users get it
+   * @param {string} [user] deprecated: use `sendTo`, which does not broadcast if the user is undefined
    */
   send(data, user) {
+    const run = runOf(this);
+    if (user === undefined && arguments.length > 1) run.warn("send", "send(data, undefined) goes to all users; use sendTo(user, data) for one user, or send(data) for all");
+    run.emit(this, data, user);
+  }
+
+  /**
+   * Sends the event to one user, after the commit of the running function. It throws if `user` is not a user ID, such as undefined or "".
+   * A user who is offline misses the event.
+   * @param {string} user
+   * @param {Data} data
+   */
+  sendTo(user, data) {
+    if (typeof user !== "string" || !user) throw new TypeError(`missing recipient: sendTo(user, data) needs a user ID, got ${user ? typeof user : JSON.stringify(user)}`);
     runOf(this).emit(this, data, user);
   }
 }
@@ -183,7 +196,7 @@ export function refuse(code, detail) {
 }
 
 /**
- * Returns a plain copy of a part of the state. In a function, the state is a proxy, which `console.log` and `structuredClone` cannot read.
+ * Returns a deep copy of a constant or a part of the state. In a function, the state is a proxy, which `structuredClone` cannot read.
  * @template T @param {T} value
  * @returns {T}
  */

@@ -1,15 +1,23 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { createDraft, current } from "immer";
 import { checkJSON, copyJSON } from "../shared/json.js";
+import { BuiltinWatch } from "./builtins.js";
+import { Draft } from "./draft.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../shared/protocol.js" */
 /** @import { RoomClass } from "../shared/types.js" */
 
 /**
- * An immutable snapshot of a room between two functions: its state, its online users, its alarm time, and whether it is deleted.
- * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, isDeleted: boolean }} Moment
+ * An immutable snapshot of a room between two functions: its state, its online users, its alarm time and its phase.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, phase: import("./record.js").Phase }} Moment
  */
 /** @typedef {{ user?: string, name?: string, from?: string }} Caller */
+/**
+ * @typedef {object} Invocation
+ * @property {string} name the function's name
+ * @property {Caller} [caller]
+ * @property {"read" | "write"} [access]
+ * @property {number} [depth] the length of the chain of asks that led to the function
+ */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
 
 /**
@@ -18,9 +26,13 @@ import { checkJSON, copyJSON } from "../shared/json.js";
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(event: object) => string} nameOfEvent
  * @property {() => Session[]} sessions
- * @property {(target: string, question: string) => Promise<unknown>} ask
- * @property {() => Run} runAfterEnd returns a run without effect, for code that has outlived its function
+ * @property {(target: string, question: string, run: Run) => Promise<unknown>} ask
+ * @property {(name: string, topic: string, text: string) => void} warn
+ * @property {(ended?: Run) => Run} runAfterEnd returns a run without effect, for code that has outlived its function
  */
+
+/** Matches the engines' errors for a write to a frozen object. */
+const FROZEN = /read.?only|not extensible|delete property|deleteProperty/;
 
 /**
  * Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run.
@@ -41,30 +53,14 @@ export const adopt = (member, surroundings) => void adopted.set(member, surround
 export function runOf(member) {
   const surroundings = adopted.get(member), run = runs.getStore();
   if (!surroundings) throw new Error("this works only in the functions of a room that Trunkline has loaded; a field's first value may use only this.id");
-  return run?.surroundings === surroundings && !run.hasEnded ? run : surroundings.runAfterEnd();
+  if (run?.surroundings !== surroundings) return surroundings.runAfterEnd();
+  return run.hasEnded ? surroundings.runAfterEnd(run) : run;
 }
 
 /** @param {string} code */
 export function noteRefusal(code) {
   const run = runs.getStore();
   if (run) run.refusedWith = code;
-}
-
-/** Freezes an object or array. It first deletes undefined properties, which would be gone after the next load. @param {any} container */
-function settle(container) {
-  if (!Array.isArray(container)) {
-    for (const key of Object.keys(container)) if (container[key] === undefined) Reflect.deleteProperty(container, key);
-  }
-  Object.freeze(container);
-}
-
-/**
- * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless the state is a JSON object or array.
- * @param {unknown} state @param {object} [before] @returns {object}
- */
-export function seal(state, before) {
-  if (typeof state !== "object" || state === null) throw new TypeError(`the state must be an object or an array, got ${state === null ? null : typeof state}`);
-  return checkJSON(state, "state", before, settle);
 }
 
 /** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
@@ -76,6 +72,7 @@ export function encodeUse(method, args) {
 /** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
 export class Run {
   hasEnded = false;
+  hasTimedOut = false;
   hasReadCaller = false;
   isDeleting = false;
   /** The code of the last call of `refuse`. @type {string | undefined} */
@@ -84,14 +81,17 @@ export class Run {
   posts = [];
   /** @type {Emitted[]} */
   events = [];
+  builtins = new BuiltinWatch();
   #caller;
   #before;
   #mayWrite;
-  /** The Immer draft. It wraps the state, so that a function can also replace the whole state. @type {{ state: object } | undefined} */
+  /** @type {Draft | undefined} */
   #draft;
 
-  /** @param {Surroundings} surroundings @param {Moment} moment @param {Caller} caller @param {"read" | "write"} access */
-  constructor(surroundings, { state, online, alarmAt }, caller, access) {
+  /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
+  constructor(surroundings, { state, online, alarmAt }, { name, caller = {}, access = "write", depth = 0 }) {
+    this.name = name;
+    this.depth = depth;
     this.surroundings = surroundings;
     this.#caller = caller;
     this.online = online;
@@ -146,7 +146,7 @@ export class Run {
 
   /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
   ask(Class, id, method, args) {
-    return this.surroundings.ask(this.surroundings.nameOf(Class, id), encodeUse(method, args));
+    return this.surroundings.ask(this.surroundings.nameOf(Class, id), encodeUse(method, args), this);
   }
 
   /** @param {object} event @param {unknown} data @param {string | undefined} user */
@@ -161,22 +161,33 @@ export class Run {
     this.isDeleting = true;
   }
 
-  /**
-   * Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state.
-   * The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process.
-   */
+  /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
+  warn(topic, text) {
+    this.surroundings.warn(this.name, topic, text);
+  }
+
+  /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
   finishState() {
-    if (!this.#draft) return this.#before;
-    try {
-      return seal(current(this.#draft).state, this.#before);
-    } catch (error) {
-      if (error instanceof RangeError) checkJSON(this.#draft.state, "state"); // it names the cycle that has overflowed the stack
-      throw error;
-    }
+    return this.#draft?.finish((topic, text) => this.warn(topic, text)) ?? this.#before;
+  }
+
+  /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
+  explain(error) {
+    const path = error instanceof TypeError && FROZEN.test(error.message) && this.#draft?.findFrozen();
+    return path ? new TypeError(`${error.message}; ${path} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
+  }
+
+  /** @param {PromiseLike<unknown>} [running] the function's promise, if it has timed out */
+  end(running) {
+    this.hasEnded = true;
+    this.hasTimedOut = Boolean(running);
+    this.#draft?.close(running);
   }
 
   #openDraft() {
-    this.#draft ??= createDraft({ state: this.#before });
+    if (this.#draft) return this.#draft;
+    this.#draft = new Draft(this.#before, this.builtins);
+    if (this.hasEnded) this.#draft.close();
     return this.#draft;
   }
 

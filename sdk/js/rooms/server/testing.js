@@ -10,7 +10,7 @@ import { handlersOf } from "./handlers.js";
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
 /** @import { Connection, Link } from "../page/link.js" */
 /** @import { Game, RoomClass } from "../shared/types.js" */
-/** @import { Loaded, Rooms } from "./handlers.js" */
+/** @import { Loaded, RoomOptions, Rooms } from "./handlers.js" */
 
 /** The default timeout of a step. It exceeds the time for which a page waits in a missing room. */
 const TIMEOUT_MS = 10_000;
@@ -24,12 +24,13 @@ const FAILED = 1011;
  * @template {Rooms} R
  * @param {TestContext} t the argument of the test's function
  * @param {R} rooms
- * @param {Omit<TestOptions, "messages">} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
+ * @param {Omit<TestOptions, "messages"> & RoomOptions} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
  * @returns {Promise<TestGame<R>>}
  */
 export async function startGame(t, rooms, options = {}) {
   const release = new Release(rooms, options.allowFailures ?? false), timeout = options.timeout ?? TIMEOUT_MS;
-  const app = await startApp(t, () => release.handlers(options), { manualTicks: true, ...options, timeout });
+  const { functionTimeout, onError, ...others } = options;
+  const app = await startApp(t, () => release.handlers({ ...others, functionTimeout, onError }), { manualTicks: true, ...others, timeout });
   return new TestGame(app, release, timeout);
 }
 
@@ -54,7 +55,7 @@ class Release {
   /**
    * Returns the game's handlers, wrapped to record each exception of a typed room. Unless failures are allowed, the wrapper also calls
    * `onFatal` and answers "reload", which makes the backend's test kit fail the test.
-   * @param {TestOptions} options @returns {Handlers}
+   * @param {TestOptions & RoomOptions} options @returns {Handlers}
    */
   handlers(options) {
     const { kinds } = handlersOf(this.rooms, options);
@@ -63,7 +64,8 @@ class Release {
       const { error: decide } = handlers;
       handlers.error = (room, error, failure) => {
         this.failures.push(error);
-        if (this.#allowFailures) return decide?.(room, error, failure);
+        const recovery = decide?.(room, error, failure);
+        if (this.#allowFailures) return recovery;
         this.onFatal(error);
         return "reload";
       };
@@ -231,6 +233,16 @@ export class TestGame {
   /** Waits until connected pages have current views. Each calls the invalid name "", whose refusal arrives after all earlier changes. */
   async #awaitViews() {
     const joined = [...this.#links].filter(({ snapshot }) => snapshot.status === "connected");
-    await Promise.allSettled(joined.map((link) => link.call("", undefined)));
+    await Promise.allSettled(joined.map(awaitView));
   }
+}
+
+/** Resolves when a page's view is current, or has failed. @param {Link} link */
+function awaitView(link) {
+  return new Promise((resolve) => {
+    const finish = () => resolve(stop()), check = () => link.snapshot.waiting === "view-failed" && finish();
+    const stop = link.on("", check);
+    link.call("", undefined).catch(finish);
+    check();
+  });
 }

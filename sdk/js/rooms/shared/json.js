@@ -10,6 +10,9 @@ export function isRecord(value) {
   return prototype === null || Object.getPrototypeOf(prototype) === null; // a test runner may have an Object of its own
 }
 
+/** @param {unknown} value @returns {value is object} */
+export const isContainer = (value) => Array.isArray(value) || isRecord(value);
+
 /** Copies an array before a loop. V8 copies a frozen array much faster than it reads one item by item. @param {unknown[]} array */
 export const thaw = (array) => Array.from(array);
 
@@ -22,8 +25,8 @@ function describe(value) {
   return `of the type ${typeof value === "object" ? value.constructor?.name : typeof value}`;
 }
 
-/** @param {string | number} key */
-const step = (key) => /^[a-z_$][\w$]*$/i.test(String(key)) ? `.${key}` : `[${JSON.stringify(key)}]`;
+/** Formats one step of a path. @param {string | number} key */
+export const step = (key) => /^[a-z_$][\w$]*$/i.test(String(key)) ? `.${key}` : `[${JSON.stringify(key)}]`;
 
 /**
  * Returns `root`, or throws a TypeError with the path of the first part that JSON cannot hold. A property or `root` may be undefined.
@@ -56,8 +59,10 @@ export function checkJSON(root, name, checked, visit) {
       const items = thaw(value), oldItems = Array.isArray(old) ? thaw(old) : [];
       for (let i = 0; i < items.length; i++) if (items[i] !== oldItems[i] || items[i] === undefined) checkPart(items[i], oldItems[i], i);
     } else if (isRecord(value)) {
-      if (Object.hasOwn(value, "__proto__")) fail('has the forbidden key "__proto__"');
-      for (const key of Object.keys(value)) if (value[key] !== undefined) checkPart(value[key], old?.[key], key);
+      for (const key of Object.keys(value)) {
+        if (key === "__proto__") fail('has the forbidden key "__proto__"');
+        if (value[key] !== undefined) checkPart(value[key], old?.[key], key);
+      }
     } else {
       fail(`is ${describe(value)}, which JSON cannot hold`);
     }

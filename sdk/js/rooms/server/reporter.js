@@ -1,0 +1,84 @@
+import { inspect } from "node:util";
+import { FunctionTimeout } from "./timeout.js";
+/** @import { Log } from "@trunkline/backend" */
+/** @import { Invocation } from "./run.js" */
+
+/**
+ * Where an exception happened, as `onError` receives it.
+ * @typedef {object} ErrorContext
+ * @property {string} room the room's name, such as "match:42"
+ * @property {string} function the kind and the function, such as "match.view"
+ * @property {string | undefined} user the ID of the user who called, joined, left or viewed
+ */
+
+/** An error that knows its function and user. */
+class SourcedError extends Error {
+  #source;
+
+  /** @param {string} problem follows the function's name @param {string} kind @param {Invocation} [invocation] @param {ErrorOptions} [options] */
+  constructor(problem, kind, invocation, options) {
+    const name = invocation ? `${kind}.${invocation.name}` : kind;
+    super(name + problem, options);
+    this.#source = { function: name, user: invocation?.caller?.user };
+  }
+
+  get source() {
+    return this.#source;
+  }
+}
+
+export class LateUseError extends SourcedError {
+  /** @param {string} kind @param {Invocation} [invocation] */
+  constructor(kind, invocation) {
+    super(": code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer", kind, invocation);
+  }
+}
+
+/** An exception or a timeout of one of the game's functions. Its `cause` is what the function threw. */
+export class FunctionError extends SourcedError {
+  /** @param {string} kind @param {Invocation} invocation @param {unknown} cause */
+  constructor(kind, invocation, cause) {
+    const access = invocation.access === "read" ? ", which may only read," : "", end = cause instanceof FunctionTimeout ? "timed out" : "thrown";
+    super(`${access} has ${end}, and has changed nothing${cause instanceof Error ? `: ${cause.message}` : ""}`, kind, invocation, { cause });
+  }
+
+  get timedOut() {
+    return this.cause instanceof FunctionTimeout;
+  }
+}
+
+/** Tells the developer about mistakes in the game, through warnings in the log and the `onError` option. */
+export class Reporter {
+  #log;
+  #onError;
+  /** @type {Set<string>} */
+  #warned = new Set();
+
+  /** @param {Log} log @param {(error: unknown, context: ErrorContext) => unknown} [onError] */
+  constructor(log, onError) {
+    this.#log = log;
+    this.#onError = onError;
+  }
+
+  /** Logs a warning, once for each function and topic. @param {string} source @param {string} topic @param {string} text */
+  warn(source, topic, text) {
+    const key = `${source} ${topic}`;
+    if (this.#warned.has(key)) return;
+    this.#warned.add(key);
+    this.#log.warn(`trunkline: ${source}: ${printable(text)}`);
+  }
+
+  /**
+   * Calls `onError` without waiting for it, so that a slow or broken tracker cannot affect the room.
+   * @param {unknown} error @param {ErrorContext} context what is known unless the error names its function
+   */
+  notify(error, context) {
+    const onError = this.#onError;
+    if (!onError) return;
+    const call = async () => error instanceof SourcedError ? onError(error.cause ?? error, { ...context, ...error.source }) : onError(error, context);
+    call().catch((failure) => this.warn("onError", "", `it threw ${inspect(failure)}`));
+  }
+}
+
+/** A warning may quote keys that clients chose. @param {string} text */
+const printable = (text) => text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, " ");
