@@ -22,7 +22,7 @@ export class Confirmations {
       commits.hurry();
       commits.after((saved) => {
         this.#open?.delete(resolve);
-        resolve(saved && Boolean(stored.committed.content || room.deletion)); // the commit of a new room may have written nothing
+        resolve(saved && Boolean(stored.committed.content || room.deletion || stored.isDeferred)); // the commit of a new room may have written nothing
       });
     });
   }

@@ -37,6 +37,14 @@ export class RoomWriter {
     return Boolean(this.#writer);
   }
 
+  /**
+   * For a room without content, whether it may have had some. That takes a seal, a state and a tombstone before this writer's seal.
+   * Fewer records are left by crashes during the first commit.
+   */
+  get mayBeDeleted() {
+    return this.opensSinceCommit > 3;
+  }
+
   get opensSinceCommit() {
     return this.#writer?.opensSinceCommit ?? 0;
   }

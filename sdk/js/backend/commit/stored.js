@@ -76,6 +76,8 @@ export class StoredRoom {
   /** The last handled message of each client, oldest first. @type {Map<string, number>} */
   #handled = new Map();
   #restored = 0;
+  /** The condition of `room.storeWhen`, until it has held once. @type {(() => boolean) | undefined} */
+  #storeWhen;
 
   /** @param {RoomState} room @param {Router} router @param {StoreMonitor} bucket */
   constructor(room, router, bucket) {
@@ -113,6 +115,18 @@ export class StoredRoom {
 
   get uncommitted() {
     return this.changes > this.saved;
+  }
+
+  /** Whether `room.storeWhen` is keeping the room out of the store. */
+  get isDeferred() {
+    return Boolean(this.#storeWhen);
+  }
+
+  /** @param {() => boolean} condition */
+  storeWhen(condition) {
+    if (this.#room.phase !== "loading") throw new Error("storeWhen: the room is already running; call it in load");
+    if (!this.committed.content && !this.writer.mayBeDeleted) this.#storeWhen = condition;
+    return this.isDeferred;
   }
 
   get hasUnsavedPosts() {
@@ -240,6 +254,8 @@ export class StoredRoom {
     const { change } = this.#latest, hasNewKeys = this.#keysAt > this.#started.change && this.#keysAt <= change;
     const state = { ...this.#latest.state, requests: hasNewKeys ? this.keyed.encode() : this.#started.state.requests };
     this.#started = { state, change };
+    if (state.alarm || state.outbox || this.#storeWhen?.()) this.#storeWhen = undefined;
+    if (this.isDeferred) return { state, change, writes: false };
     if (!this.committed.content) return { state, change, writes: !this.#room.expiry.unproven }; // a stranger cannot add a room to the store
     return { state, change, writes: afterFailure || this.#requiredAt > this.saved || !sameRoom(state, this.committed) };
   }

@@ -1,5 +1,6 @@
 import { CloseError } from "@trunkline/backend";
 import { REFUSED, TRY_LATER } from "../shared/protocol.js";
+import { isFirstLife } from "./first-life.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "./host.js" */
 
@@ -71,7 +72,8 @@ export class Presence {
     const { record, room } = this.#host;
     this.#waiting.delete(session);
     this.#standby.delete(session);
-    if (record.phase === "missing" && !room.sessions.length) return room.delete(); // a made-up name leaves nothing in the store
+    // Deleting a room that was never stored would leave a tombstone.
+    if (record.phase === "missing" && !room.sessions.length) return isFirstLife(record.life) ? room.release() : room.delete();
     await this.#depart(session.user);
   }
 
