@@ -4,6 +4,7 @@ import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
 import { checkJSON } from "../shared/json.js";
 import { MAX_CALL, REFUSED } from "../shared/protocol.js";
+import { isFirstLife, resumeFirstLife } from "./first-life.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Outcome, Up } from "../shared/protocol.js" */
@@ -18,8 +19,15 @@ const PAGE = /^[\w-]{1,40}$/;
  * @param {Host} host @param {Session} session @param {Buffer} data
  */
 export async function receiveMessage(host, session, data) {
-  const { record } = host, { replies } = record, { user } = session, { page, life = record.life, n, settled, call, input } = decode(data);
-  if (life !== record.life) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
+  const { record } = host, message = decode(data), { life = record.life } = message;
+  if (life === record.life) return handleMessage(host, session, message);
+  if (!isFirstLife(life) || !isFirstLife(record.life)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
+  for (const due of resumeFirstLife(session, message, data.length)) await handleMessage(host, session, due).catch((error) => host.report(error));
+}
+
+/** @param {Host} host @param {Session} session @param {Up} message */
+async function handleMessage(host, session, { page, n, settled, call, input }) {
+  const { replies } = host.record, { user } = session;
   replies.confirm(user, page, settled);
   if (n === undefined) return;
   if (call === undefined) return host.publish({ session, sync: n, replies: replies.of(user, page) });

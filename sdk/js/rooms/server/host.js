@@ -1,6 +1,7 @@
 import { Refusal } from "../shared/errors.js";
 import { checkJSON, copyJSON } from "../shared/json.js";
 import { askRoom } from "./ask.js";
+import { storeOnceCreated } from "./first-life.js";
 import { Publisher } from "./publisher.js";
 import { RoomRecord } from "./record.js";
 import { Run } from "./run.js";
@@ -51,6 +52,7 @@ export class Host {
 
     this.instance = kind.instantiate(id, this.#surroundings);
     this.record = new RoomRecord(kind, this.instance, room.saved);
+    storeOnceCreated(this);
     this.publisher = new Publisher(room, { version: kind.version, life: this.record.life }, {
       viewerOf: (moment) => ({ user, name }, before) => this.#viewOf(moment, { user, name }, before),
       report: (error) => this.report(error),
