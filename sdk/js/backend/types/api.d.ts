@@ -62,6 +62,13 @@ export declare class Room<RoomData = any, SessionData = any> {
      */
     committed(): Promise<boolean>;
     /**
+     * Keeps a new room out of the store until `condition` returns true at a commit, or the room posts or sets an alarm. Call it in `load`.
+     * Until then, commits succeed without writing, so a reload forgets the room's state and which messages, posts and keys it has handled.
+     * @param {() => boolean} condition
+     * @returns {boolean} false if the call has no effect, because there is no store, or the room has or may have had stored content
+     */
+    storeWhen(condition: () => boolean): boolean;
+    /**
      * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
      * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
      *

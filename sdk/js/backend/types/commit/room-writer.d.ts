@@ -11,6 +11,11 @@ export declare class RoomWriter {
     constructor(bucket: StoreMonitor, id: string, epoch: bigint);
     /** Whether the room has a folder in the store. */
     get opened(): boolean;
+    /**
+     * For a room without content, whether it may have had some. That takes a seal, a state and a tombstone before this writer's seal.
+     * Fewer records are left by crashes during the first commit.
+     */
+    get mayBeDeleted(): boolean;
     get opensSinceCommit(): number;
     /**
      * Confirms the store's ID, fences the room's earlier backends, and returns its state. For a room that the store lacks, it writes nothing
