@@ -3,6 +3,7 @@ import { Refusal } from "../shared/errors.js";
 import { checkJSON, copyJSON } from "../shared/json.js";
 import { askRoom } from "./ask.js";
 import { BuiltinWatch } from "./builtins.js";
+import { storeOnceCreated } from "./first-life.js";
 import { Publisher } from "./publisher.js";
 import { RoomRecord } from "./record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
@@ -60,6 +61,7 @@ export class Host {
     /** @type {Instance} */
     this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.#surroundings));
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
+    storeOnceCreated(this);
     this.publisher = new Publisher(room, this.#moment, { version: kind.version, life: this.record.life }, {
       viewerOf: (moment) => ({ user, name }, before) => this.#viewOf(moment, { user, name }, before),
       watch: (showAll) => this.#watchViews(showAll),
