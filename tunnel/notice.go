@@ -44,6 +44,18 @@ func (n Measured) asTrace() Trace {
 	return t
 }
 
+// Failing is a backend's notice that a function of a running room keeps failing, or that the room has recovered.
+type Failing struct {
+	Room     wire.RoomID
+	Epoch    wire.Epoch
+	Function string        // empty if the room has recovered
+	Age      time.Duration // of the last failure
+}
+
+func (n Failing) asTrace() Trace {
+	return Trace{Kind: wire.TraceFailing, Room: n.Room, Epoch: n.Epoch, Index: uint64(n.Age.Milliseconds()), User: n.Function}
+}
+
 // AskCheck is a notice that asks a backend to run one check of a rollout, which hands rooms to new backends. The answer is Checked.
 type AskCheck struct {
 	Room   wire.RoomID
@@ -159,6 +171,8 @@ func noticeIn(t Trace) Notice {
 		return AskActivity{Room: t.Room, Epoch: t.Epoch}
 	case wire.TraceActivity:
 		return Measured{Room: t.Room, Epoch: t.Epoch, Activity: decodeActivity([]byte(t.User))}
+	case wire.TraceFailing:
+		return Failing{Room: t.Room, Epoch: t.Epoch, Function: wire.CleanFunctionName(t.User), Age: decodeDuration(t.Index)}
 
 	case wire.TraceAskCheck:
 		return AskCheck{Room: t.Room, Number: t.Index, Check: wire.Check(t.Code)}

@@ -6,7 +6,7 @@ import (
 )
 
 // Activity is what a backend has measured in one of its rooms: the ticks of its game loop, and its handlers' errors. It travels in the User
-// field of a TraceActivity frame, with each of its own fields in order as a u64. Later versions may append fields.
+// field of a TraceActivity frame, with each numeric field in order as a u64. Later versions may append fields.
 type Activity struct {
 	// These fields describe the last few seconds of the room's game loop, or of the fastest loop if the room has several.
 	IntervalMicros uint64 // the time between two ticks that the room has asked for; 0 without a game loop
@@ -19,14 +19,19 @@ type Activity struct {
 	Errors          uint64
 	LastHandler     Handler
 	SinceLastMicros uint64
+	// LastFunction is the application's name for the function that caused the last error. It has a u8 length prefix, and is omitted if empty.
+	LastFunction string
 }
 
 const activitySize = 7 * 8
 
-// Append appends a room's measurements to dst, with each field in order as a u64.
+// Append appends a room's measurements to dst.
 func (a *Activity) Append(dst []byte) []byte {
 	for _, field := range []uint64{a.IntervalMicros, a.Ticks, a.SpanMicros, a.BusyMicros, a.Errors, uint64(a.LastHandler), a.SinceLastMicros} {
 		dst = binary.BigEndian.AppendUint64(dst, field)
+	}
+	if name := CleanFunctionName(a.LastFunction); name != "" {
+		dst = append(append(dst, byte(len(name))), name...)
 	}
 	return dst
 }
@@ -41,6 +46,9 @@ func (a *Activity) Decode(b []byte) error {
 	*a = Activity{
 		IntervalMicros: field(0), Ticks: field(1), SpanMicros: field(2), BusyMicros: field(3),
 		Errors: field(4), LastHandler: Handler(min(field(5), math.MaxUint16)), SinceLastMicros: field(6),
+	}
+	if rest := b[activitySize:]; len(rest) > 0 && int(rest[0]) < len(rest) {
+		a.LastFunction = CleanFunctionName(string(rest[1:][:rest[0]]))
 	}
 	return nil
 }

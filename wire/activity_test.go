@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/hex"
+	"strings"
 	"testing"
 )
 
@@ -26,9 +27,27 @@ func TestActivityHasItsGoldenBytes(t *testing.T) {
 	}
 }
 
+func TestActivityCarriesACleanFunctionName(t *testing.T) {
+	if got := hex.EncodeToString((&Activity{LastFunction: "a.b"}).Append(nil)[activitySize:]); got != "03612e62" {
+		t.Errorf("encoded as %s", got)
+	}
+	for name, want := range map[string]string{
+		"zoë.view":              "zoë.view",
+		"\x1b[2J\n<\"\xff":      "??2J????",
+		strings.Repeat("€", 85): strings.Repeat("?", 34),
+	} {
+		var got Activity
+		encoded := append(append(make([]byte, activitySize), byte(len(name))), name...)
+		if err := got.Decode(encoded); err != nil || got.LastFunction != want {
+			t.Errorf("%q decoded as %q, %v", name, got.LastFunction, err)
+		}
+	}
+}
+
 func FuzzActivity(f *testing.F) {
 	golden, _ := hex.DecodeString(goldenActivity)
 	f.Add(golden)
+	f.Add(append(golden, "\x03a.b"...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var first, second Activity
 		if first.Decode(b) != nil {

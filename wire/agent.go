@@ -71,6 +71,7 @@ const (
 	CodeNoStatus Code = 1005
 	// CodeLost tells the agent that the connection ended without a close frame. Unlike CodeAbnormal, it ends the session at once.
 	CodeLost Code = 999
-	// CodeCloseReply is the close code with which the agent replies to AgentClose, once its server has closed too.
+	// CodeCloseReply is the close code with which the agent replies to AgentClose, once its server has closed too. It shares its
+	// released value with CodeNoRequests, which only rejects a session that the backend has not accepted.
 	CodeCloseReply Code = 997
 )

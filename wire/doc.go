@@ -247,7 +247,11 @@
 // TraceSkip precedes the Open of a session. B treats its message as handled without calling the handler, and tells the sender.
 //
 // With or without a trace, B sends TraceFailed before the RoomRelease or RoomRefuse of a room that it gives up because a handler has
-// failed. The frame names only the Handler, because the error's text may hold game data.
+// failed. The frame names only the Handler, because the error's text may hold game data. After a failed load, user may name the
+// application's own function.
+//
+// B sends TraceFailing while a room keeps running although one of its functions keeps failing. O only shows that to operators. The
+// report lasts until the next one, the end of the epoch or the tunnel, or FailingTTL after the failure.
 //
 // During a rollout, O sends TraceAskCheck, and B answers each one with TraceChecked. Check describes that exchange.
 //

@@ -25,7 +25,8 @@ const ResponseWindow = 512 << 10
 const (
 	// CodeUnhandled is the close code for a request that no handler has seen, so that the client's node can repeat it.
 	CodeUnhandled Code = 998
-	// CodeNoRequests is the close code that tells the client's node that the room's backend cannot take the request.
+	// CodeNoRequests is the close code that tells the client's node that the room's backend cannot take the request. It shares its
+	// released value with CodeCloseReply, which only an agent sends, for a WebSocket that it has accepted.
 	CodeNoRequests Code = 997
 )
 

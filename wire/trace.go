@@ -33,6 +33,8 @@ const (
 	TraceStays            // O's answer to TraceUnstarted if the room does not move
 	TraceStarted          // the room has started in index milliseconds, after it failed on the Backends in user
 	TraceStartedElsewhere // O passes TraceStarted on to each of those backends, with the same index
+
+	TraceFailing // the function named in user keeps failing, last index milliseconds ago; an empty name means that the room has recovered
 )
 
 // TraceHasBlocked is the code with which a TraceOn frame tells a backend that the room to be traced has blocked another backend.

@@ -16,6 +16,7 @@ const (
 	WaitSlowStore                       // the room continues once the store has saved it
 	WaitNoLease                         // the backend is connected, but its lease has run out
 	WaitCongested                       // the backend sends more than the owner node can pass on
+	WaitSlowHandler                     // one of the room's functions has been running for seconds; the Stall frame's text is its name
 )
 
 var waitReasons = [...]struct{ name, text string }{
@@ -30,6 +31,7 @@ var waitReasons = [...]struct{ name, text string }{
 	WaitSlowStore:     {"slow-store", "the backend waits for its store"},
 	WaitNoLease:       {"no-lease", "the backend cannot renew its lease in time"},
 	WaitCongested:     {"congested", "the backend sends more than its node can pass on"},
+	WaitSlowHandler:   {"slow-handler", "one of the room's functions has not returned yet"},
 }
 
 // String returns the name that the JavaScript client has for the reason why a room waits, such as "no-backend". It is empty for NotWaiting,

@@ -1,0 +1,23 @@
+package wire
+
+import (
+	"strings"
+	"time"
+	"unicode"
+)
+
+// FailingTTL is how long a TraceFailing report lasts after the function's last failure.
+const FailingTTL = 10 * time.Minute
+
+const maxFunctionName = 100 // bytes
+
+// CleanFunctionName makes a backend's name for a function, such as "match.view", safe for logs, terminals and metric labels. It
+// truncates the name and replaces unusual characters with "?".
+func CleanFunctionName(name string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsNumber(r) || strings.ContainsRune(" ._$:/#-", r) {
+			return r
+		}
+		return '?'
+	}, name[:min(len(name), maxFunctionName)])
+}
