@@ -70,6 +70,7 @@ type failures struct {
 	room      failingRoom      // never changes
 	activity  *roomActivity    // never changes
 	continued loglimit.Limiter // for the failures after which the room goes on
+	streaks   failureStreaks
 }
 
 // catch runs one of the application's handlers, and returns its panic or nil. It clears the previous handler's excuse first. Afterwards,
@@ -99,6 +100,9 @@ func (fl *failures) call(handler wire.Handler, s *Session, run func() error) (er
 	p := fl.catch(handler, func() { err = run() })
 	if p != nil {
 		return fl.handlePanic(handler, s, p)
+	}
+	if err == nil {
+		fl.streaks.succeeded(fl.roomEnv, handler)
 	}
 	return err
 }
@@ -172,6 +176,7 @@ func (fl *failures) report(f Failure) (goesOn bool) {
 		return false
 	}
 	fl.activity.countError(handlerNumber(f.Handler))
+	fl.streaks.failed(fl.roomEnv, handlerNumber(f.Handler))
 	mayLog := fl.continued.Allow(f.Handler, fmt.Sprintf("%.200v", f.Err)) // any client may be able to cause the failure
 	if mayLog {
 		fl.b.cfg.Log.Error(fmt.Sprintf("room %v goes on after a failure in %s: %q\n\n%s", fl.label(), f.Handler, f.Err, f.Stack))

@@ -254,6 +254,7 @@ func (s *Session) callMessage(payload []byte) error {
 	if p != nil {
 		return r.failures.handlePanic(wire.HandlerMessage, s, p)
 	}
+	r.failures.streaks.succeeded(r.failures.roomEnv, wire.HandlerMessage)
 	return nil
 }
 

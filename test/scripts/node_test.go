@@ -170,6 +170,9 @@ func (n *fakeTunnel) handle(f *wire.Frame) {
 		if wire.TraceKind(f.Size) == wire.TraceFailed {
 			n.failed = append(n.failed, wire.Handler(f.Code).String())
 		}
+		if wire.TraceKind(f.Size) == wire.TraceFailing {
+			n.events.add("activity", fmt.Sprintf("failing [%s]", f.User))
+		}
 		if wire.TraceKind(f.Size) == wire.TraceActivity {
 			n.events.add("activity", describeActivity(f.User))
 		}

@@ -41,6 +41,8 @@ namespace Trunkline
         NoLease,
         /// <summary>The backend sends more than its node can pass on.</summary>
         Congested,
+        /// <summary>One of the room's functions has been running for several seconds.</summary>
+        SlowHandler,
     }
 
     /// <summary>A message from the room's backend.</summary>

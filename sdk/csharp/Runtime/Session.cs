@@ -126,7 +126,7 @@ namespace Trunkline
                     Miss(frame.Index, frame.Seq);
                     break;
                 case FrameType.Heartbeat when connection == Current:
-                    var waiting = frame.Size <= (uint)WaitReason.Congested ? (WaitReason)frame.Size : WaitReason.Unknown;
+                    var waiting = frame.Size <= (uint)WaitReason.SlowHandler ? (WaitReason)frame.Size : WaitReason.Unknown;
                     if (waiting == state.Waiting) break;
                     state.Waiting = waiting;
                     SetStatus(state.Status, state.Reason);

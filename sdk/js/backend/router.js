@@ -126,6 +126,7 @@ export class Router {
       room.reminder.resume();
       room.sessions.resume();
       room.posts.resume();
+      room.failures.streaks.resume();
     }
   }
 

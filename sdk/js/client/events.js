@@ -6,11 +6,13 @@ import { decodeText } from "./runtime.js";
 
 /**
  * Why a room handles no messages. "unknown" stands for a reason of a later version.
- * @typedef {"no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "slow-store" | "no-lease" | "congested" | "unknown"} WaitReason
+ * @typedef {"no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "slow-store" | "no-lease" | "congested" | "slow-handler" | "unknown"} WaitReason
  */
 
 /** The reasons by their numbers in a heartbeat, starting at 1. @type {WaitReason[]} */
-export const WAIT_REASONS = ["no-backend", "silent-backend", "moving", "no-quorum", "no-link", "loading", "unknown", "slow-store", "no-lease", "congested"];
+export const WAIT_REASONS = [
+  "no-backend", "silent-backend", "moving", "no-quorum", "no-link", "loading", "unknown", "slow-store", "no-lease", "congested", "slow-handler",
+];
 
 /**
  * The reason a connection ended or failed. If `final` is true, the client does not reconnect.

@@ -23,8 +23,8 @@ test("a waiting room has a reason, and its status stays connected", async (t) =>
 
 test("the reasons that a backend reports have names", async (t) => {
   const { socket, reasons } = await joinAndWatch(t);
-  for (const size of [8, 9, 10]) socket.say({ type: HEARTBEAT, size });
-  assert.deepEqual(reasons, ["slow-store", "no-lease", "congested"]);
+  for (const size of [8, 9, 10, 11]) socket.say({ type: HEARTBEAT, size });
+  assert.deepEqual(reasons, ["slow-store", "no-lease", "congested", "slow-handler"]);
 });
 
 test("a wait ends with the next connection, and silently with the room", async (t) => {

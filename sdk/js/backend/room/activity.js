@@ -58,12 +58,15 @@ export class TickMeter {
 
 /** Counts the exceptions after which a room has kept running, and keeps the handler and the time of the last one. */
 export class SurvivedErrors {
+  /** The tracked function that threw the last exception, or "". */
+  lastFunction = "";
   #count = 0;
   #lastHandler = 0;
   #lastTime = 0;
 
-  /** @param {TracedHandler} handler */
-  add(handler) {
+  /** @param {TracedHandler} handler @param {string} [source] */
+  add(handler, source = "") {
+    this.lastFunction = source;
     this.#count++;
     this.#lastHandler = handlerNumber(handler);
     this.#lastTime = performance.now();
@@ -84,7 +87,9 @@ export function reportActivity(tunnel, question, room) {
   const fields = room ? measure(room) : [];
   const body = Buffer.alloc(8 * fields.length);
   for (const [i, field] of fields.entries()) body.writeBigUInt64BE(BigInt(field), 8 * i);
-  tunnel.send({ type: TRACE, size: ACTIVITY, room: question.room, epoch: question.epoch, user: body });
+  const name = Buffer.from(room?.failures.survived.lastFunction ?? "");
+  const user = name.length ? Buffer.concat([body, Buffer.of(name.length), name]) : body;
+  tunnel.send({ type: TRACE, size: ACTIVITY, room: question.room, epoch: question.epoch, user });
 }
 
 /** @param {RoomState} room */

@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { isPromise } from "node:util/types";
 import { SurvivedErrors } from "./activity.js";
 import { CloseError, warnOnce } from "../checks.js";
 import { LimitedWarning } from "../pacing/limited-warning.js";
 import { RecentKeys } from "../collections/recent.js";
+import { FailureStreaks } from "./streaks.js";
 import { TrackedFunctions } from "./tracked.js";
 import { catchRejections } from "./rejections.js";
 import { nameInLog, traitsOf } from "../handlers.js";
@@ -40,7 +42,6 @@ const recentRejections = new WeakMap();
  */
 export class Failures {
   survived = new SurvivedErrors();
-  functions = new TrackedFunctions();
   /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
   excused = false;
   /**
@@ -57,6 +58,10 @@ export class Failures {
   constructor(room, router) {
     this.#room = room;
     this.#router = router;
+    /** @type {FailureStreaks} */
+    this.streaks = new FailureStreaks(room);
+    /** @type {TrackedFunctions} */
+    this.functions = new TrackedFunctions(room, router.stalls, this.streaks);
   }
 
   /**
@@ -71,7 +76,26 @@ export class Failures {
     return catchRejections((error) => {
       if (performance.now() - start < CERTAIN_MS) this.#rejected(handler, error, session);
       else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameInLog(handler)} of room ${this.#room.label} has started`, error);
-    }, call);
+    }, this.streaks.has(handler) ? () => this.#endStreakOnSuccess(handler, call()) : call);
+  }
+
+  /** @template T @param {Handler} handler @param {T} result */
+  #endStreakOnSuccess(handler, result) {
+    if (isPromise(result)) result.then(() => this.streaks.succeeded(handler), () => {}); // the caller handles the rejection
+    else this.streaks.succeeded(handler);
+    return result;
+  }
+
+  /** Counts an exception after which the room keeps running. @param {Failure["handler"]} handler @param {unknown} error */
+  countSurvived(handler, error) {
+    const source = this.functions.sourceOf(error);
+    this.survived.add(handler, source);
+    if (!source) this.streaks.failed(handler); // a tracked function has its own streak
+  }
+
+  /** @param {string} handler @param {unknown} error */
+  #nameInLog(handler, error) {
+    return this.functions.sourceOf(error) ?? nameInLog(handler);
   }
 
   /**
@@ -87,7 +111,7 @@ export class Failures {
     const room = this.#room;
     if (error instanceof CloseError && session) return session.close(error.code, error.message);
 
-    this.#logLimited(`unhandled rejection in ${nameInLog(handler)} of room ${room.label}`, error);
+    this.#logLimited(`unhandled rejection in ${this.#nameInLog(handler, error)} of room ${room.label}`, error);
     if (handler === "error" || handler === "release") return;
 
     if (handler === "join") session?.close(1011);
@@ -101,13 +125,13 @@ export class Failures {
     const room = this.#room, key = `${room.id} ${handler}`;
     if (this.#room.handlers.error) room.stored?.changed();
     const goesOn = await this.#ask(handler, error, session);
-    if (goesOn) return this.survived.add(handler);
-    if (handler === "request" && !room.stored) return this.survived.add(handler); // as after a thrown exception
+    if (goesOn) return this.countSurvived(handler, error);
+    if (handler === "request" && !room.stored) return this.countSurvived(handler, error); // as after a thrown exception
 
     const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
     recentRejections.set(this.#router, recent);
     recent.add(key);
-    if (repeats) return this.survived.add(handler);
+    if (repeats) return this.countSurvived(handler, error);
 
     this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameInLog(handler)}`);
     this.#release(handler);
@@ -138,6 +162,7 @@ export class Failures {
     try {
       await this.call(handler, call);
     } catch (error) {
+      if (handler === "load") this.#room.trace.failedFunction = this.functions.sourceOf(error) ?? "";
       if (!(error instanceof CloseError)) await this.report(handler, error);
       throw error;
     }
@@ -170,8 +195,8 @@ export class Failures {
     const goesOn = await this.#ask(handler, error, session);
     if (!goesOn || traitsOf(handler).isUnrecoverable) return goesOn;
 
-    this.survived.add(handler);
-    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${this.functions.sourceOf(error) ?? nameInLog(handler)}`, error);
+    this.countSurvived(handler, error);
+    this.#logLimited(`room ${this.#room.label} goes on after an exception in ${this.#nameInLog(handler, error)}`, error);
     return true;
   }
 
@@ -214,7 +239,7 @@ export class Failures {
 
   /** @param {string} handler @param {unknown} error */
   log(handler, error) {
-    this.#router.log.error(`trunkline: exception in ${nameInLog(handler)} of room ${this.#room.label}:`, error);
+    this.#router.log.error(`trunkline: exception in ${this.#nameInLog(handler, error)} of room ${this.#room.label}:`, error);
   }
 
   /** @param {string} event @param {unknown} error */

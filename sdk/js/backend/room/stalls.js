@@ -12,12 +12,12 @@ const STALL_MS = 1000, CHECK_MS = 100;
 /** The minimum time between two log lines for one cause, and how many rooms a line names. */
 const LOG_INTERVAL_MS = 5000, MAX_LOGGED_ROOMS = 10;
 
-/** The code that clients get for each reason why the SDK, not a handler, has stalled their room. */
-const REASONS = { "moving": 3, "loading": 6, "slow-store": 8, "no-lease": 9, "congested": 10 };
+/** The code that clients get for each reason why their room is stalled. */
+const REASONS = { "moving": 3, "loading": 6, "slow-store": 8, "no-lease": 9, "congested": 10, "slow-handler": 11 };
 
 /**
- * Something other than its own handlers that can stop a room. `text` is for the log and for operators, and has at most 123 bytes.
- * @typedef {{ reason: keyof typeof REASONS, text: string }} Cause
+ * Something that can stop a room. `text` is for the log. The node gets `detail`, or else `text`, in at most 123 bytes.
+ * @typedef {{ reason: keyof typeof REASONS, text: string, detail?: string }} Cause
  */
 
 /** @satisfies {Record<string, Cause>} */
@@ -40,8 +40,8 @@ export const CAUSES = {
  */
 
 /**
- * Tracks which rooms are stalled by the SDK, and reports long stalls to the log and the node. Every wait in a room's tasks, except in a
- * handler's own code, must be wrapped in `during`.
+ * Tracks which rooms are stalled by the SDK or a tracked function, and reports long stalls to the log and the node. Every wait in a room's
+ * tasks, except in a handler's own code, must be wrapped in `during`.
  */
 export class Stalls {
   /** @type {Map<RoomState, Stall>} */
@@ -144,11 +144,12 @@ export class Stalls {
 
 /**
  * Returns a stall's oldest cause that has the same `reason` as its newest. A wait for a commit thus does not hide why the room needs it.
+ * A slow function takes precedence, because commits and moves wait for it.
  * @param {Stall} stall
  */
 function causeOf({ causes }) {
   const newest = causes[causes.length - 1];
-  return causes.find((cause) => cause.reason === newest.reason) ?? newest;
+  return causes.find((cause) => cause.reason === "slow-handler") ?? causes.find((cause) => cause.reason === newest.reason) ?? newest;
 }
 
 /**
@@ -157,12 +158,12 @@ function causeOf({ causes }) {
  */
 function tell(tunnel, { id, epoch }, cause) {
   if (!(tunnel.features & FEATURE_STALLS)) return;
-  tunnel.send({ type: STALL, room: id, epoch, size: cause ? REASONS[cause.reason] : 0, payload: Buffer.from(cause?.text ?? "") });
+  tunnel.send({ type: STALL, room: id, epoch, size: cause ? REASONS[cause.reason] : 0, payload: Buffer.from(cause?.detail ?? cause?.text ?? "") });
 }
 
 /** Gathers the rooms that stall for one cause into one rate-limited warning, and logs when no room is waiting any more. */
 class StallLog {
-  /** @type {Map<Cause, { count: number, rooms: string[] }>} */
+  /** The unwritten lines, by the text of their cause. @type {Map<string, { cause: Cause, count: number, rooms: string[] }>} */
   #pending = new Map();
   #limit = new LimitedWarning(LOG_INTERVAL_MS);
   /** Whether a stall has been logged, and the line that no room is waiting any more has not followed yet. */
@@ -180,10 +181,10 @@ class StallLog {
 
   /** @param {Cause} cause @param {string} room */
   add(cause, room) {
-    const line = this.#pending.get(cause) ?? { count: 0, rooms: [] };
+    const line = this.#pending.get(cause.text) ?? { cause, count: 0, rooms: [] };
     line.count++;
     if (line.rooms.length < MAX_LOGGED_ROOMS) line.rooms.push(room);
-    this.#pending.set(cause, line);
+    this.#pending.set(cause.text, line);
   }
 
   /**
@@ -191,7 +192,7 @@ class StallLog {
    * @param {number} stalled the number of rooms that now stand still
    */
   write(stalled) {
-    for (const [cause, line] of this.#pending) this.#limit.write(() => this.#warn(cause, line), cause.text);
+    for (const [text, line] of this.#pending) this.#limit.write(() => this.#warn(line.cause, line), text);
     if (!this.#warned || stalled) return;
     this.#warned = false;
     this.#log.info("trunkline: no room is waiting any more");
@@ -199,7 +200,7 @@ class StallLog {
 
   /** @param {Cause} cause @param {{ count: number, rooms: string[] }} line */
   #warn(cause, { count, rooms }) {
-    this.#pending.delete(cause);
+    this.#pending.delete(cause.text);
     this.#warned = true;
     const subject = count === 1 ? `room ${rooms[0]} is` : `${count} rooms, such as ${rooms.join(", ")}, are`;
     this.#log.warn(`trunkline: ${subject} waiting (${cause.reason}): ${cause.text}`);

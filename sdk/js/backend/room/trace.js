@@ -51,6 +51,8 @@ export function logPostponement({ size: kind, room, code, index }, log, label) {
 export class RoomTrace {
   /** Whether the room must call `begin` before each handler. An alarm needs the call in any case. */
   on = false;
+  /** The tracked function whose exception has made the load fail, or "". */
+  failedFunction = "";
   #room;
   #until = 0;
   /** The milliseconds that the room may still spend in this trace on announcing calls that are not essential. */
@@ -163,7 +165,7 @@ export class RoomTrace {
     const { id: room, epoch, uplink: { tunnel } } = this.#room;
     if (this.#failed || !(tunnel.features & FEATURE_TRACE)) return;
     this.#failed = true;
-    tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: handlerNumber(handler) });
+    tunnel.send({ type: TRACE, size: FAILED, room, epoch, code: handlerNumber(handler), user: Buffer.from(this.failedFunction) });
   }
 
   /** Reports whether a message has crashed backends, and must not reach the handler. @param {string} sender @param {number} [seq] */

@@ -1,24 +1,119 @@
-/** Runs the functions that a room passes to `room.track`. */
+import { isPromise } from "node:util/types";
+import { CloseError } from "../checks.js";
+import { outsideHandlers } from "./rejections.js";
+/** @import { RoomState } from "./room.js" */
+/** @import { Stalls } from "./stalls.js" */
+/** @import { FailureStreaks } from "./streaks.js" */
+
+/** A function that runs this long becomes a stall, which Stalls reports after its own delay. */
+const SLOW_MS = 2000;
+/** The size limit of a name in bytes, as in wire/function.go. */
+const MAX_NAME = 100;
+
+/** @typedef {{ name: string, since: number, endStall?: () => void }} PendingCall */
+
+/** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
 export class TrackedFunctions {
-  /** @type {WeakMap<object, string>} */
+  #room;
+  #stalls;
+  #streaks;
+  #started = 0;
+  /** The call that threw each error. @type {WeakMap<object, { name: string, serial: number }>} */
   #sources = new WeakMap();
+  /** The asynchronous calls that are not slow yet, oldest first. @type {Set<PendingCall>} */
+  #pending = new Set();
+  /** All calls share one timer, which is never cleared, so that a call stays cheap. */
+  #hasTimer = false;
+
+  /** @param {RoomState} room @param {Stalls} stalls @param {FailureStreaks} streaks */
+  constructor(room, stalls, streaks) {
+    this.#room = room;
+    this.#stalls = stalls;
+    this.#streaks = streaks;
+  }
 
   /** @template T @param {string} name @param {() => T} action @returns {T} */
   track(name, action) {
-    const fail = (/** @type {unknown} */ error) => {
-      if (error instanceof Object) this.#sources.set(error, name);
-      throw error;
-    };
+    if (typeof name !== "string" || !name || typeof action !== "function") throw new TypeError("room.track takes a name and a function");
+    this.#started++;
+    const serial = this.#started;
+    let result;
     try {
-      const result = action();
-      return result instanceof Promise ? /** @type {T} */ (result.catch(fail)) : result;
+      result = action();
     } catch (error) {
-      return fail(error);
+      this.#failed(name, serial, error);
+      throw error;
     }
+    if (isPromise(result)) return /** @type {T} */ (this.#watch(name, serial, result));
+    this.#succeeded(name);
+    return result;
   }
 
   /** Returns the name of the tracked function that threw an error, if any. @param {unknown} error */
   sourceOf(error) {
-    return error instanceof Object ? this.#sources.get(error) : undefined;
+    return this.#sources.get(Object(error))?.name;
   }
+
+  /** @param {string} name @param {number} serial @param {Promise<unknown>} promise */
+  #watch(name, serial, promise) {
+    /** @type {PendingCall} */
+    const call = { name, since: performance.now() };
+    this.#pending.add(call);
+    if (!this.#hasTimer) this.#checkAfter(SLOW_MS);
+
+    return promise.then((value) => {
+      this.#settled(call);
+      this.#succeeded(name);
+      return value;
+    }, (error) => {
+      this.#settled(call);
+      this.#failed(name, serial, error);
+      throw error;
+    });
+  }
+
+  /** @param {PendingCall} call */
+  #settled(call) {
+    this.#pending.delete(call);
+    call.endStall?.();
+  }
+
+  /** @param {string} name */
+  #succeeded(name) {
+    if (!this.#streaks.isEmpty) this.#streaks.succeeded(cleanName(name));
+  }
+
+  /** @param {string} name @param {number} serial @param {unknown} error */
+  #failed(name, serial, error) {
+    if (error instanceof CloseError) return this.#succeeded(name); // an intended rejection
+    const isFromNestedCall = (this.#sources.get(Object(error))?.serial ?? 0) > serial;
+    if (isFromNestedCall) return;
+
+    const source = { name: cleanName(name), serial };
+    this.#sources.set(Object(error), source);
+    this.#streaks.failed(source.name);
+  }
+
+  /** @param {number} ms */
+  #checkAfter(ms) {
+    this.#hasTimer = true;
+    outsideHandlers(() => setTimeout(() => this.#check(), ms).unref());
+  }
+
+  #check() {
+    this.#hasTimer = false;
+    for (const call of this.#pending) {
+      const left = call.since + SLOW_MS - performance.now();
+      if (left > 0) return this.#checkAfter(Math.ceil(left));
+
+      this.#pending.delete(call);
+      const name = cleanName(call.name), ended = new Promise((resolve) => call.endStall = () => resolve(null));
+      void this.#stalls.during(this.#room, { reason: "slow-handler", text: `${name} has not returned yet`, detail: name }, ended);
+    }
+  }
+}
+
+/** Truncates a name, and replaces the characters that could break a log line or a format string. @param {string} name */
+function cleanName(name) {
+  return Buffer.from(name).toString("utf8", 0, MAX_NAME).replace(/[^\p{L}\p{N} ._$:/#-]/gu, "?");
 }

@@ -1,0 +1,69 @@
+// sdk/streaks.go applies the same rule in Go.
+
+import { FEATURE_TRACE, TRACE } from "../tunnel/bodies.js";
+/** @import { RoomState } from "./room.js" */
+
+/** The kind of the Trace frame that names a room's failing function. */
+const FAILING = 21;
+/** A function is failing once it has thrown this many times in a row. */
+const MIN_FAILURES = 3;
+/** A streak expires this long after its last failure, as does the node's record of it. */
+const EXPIRY_MS = 600_000;
+/** The minimum time between two reports of the same function. */
+const REFRESH_MS = 1000;
+const MAX_STREAKS = 100;
+
+/** Counts the consecutive failures of each function of a room, and tells the node which one keeps failing. */
+export class FailureStreaks {
+  #room;
+  /** @type {Map<string, { count: number, at: number }>} */
+  #streaks = new Map();
+  #reported = { name: "", at: 0 };
+
+  /** @param {RoomState} room */
+  constructor(room) {
+    this.#room = room;
+  }
+
+  get isEmpty() {
+    return !this.#streaks.size;
+  }
+
+  /** @param {string} name */
+  has(name) {
+    return this.#streaks.has(name);
+  }
+
+  /** @param {string} name */
+  failed(name) {
+    const now = performance.now();
+    for (const [other, { at }] of this.#streaks) if (now - at >= EXPIRY_MS) this.#streaks.delete(other);
+    const count = this.#streaks.get(name)?.count ?? 0;
+    if (count || this.#streaks.size < MAX_STREAKS) this.#streaks.set(name, { count: count + 1, at: now });
+    this.#report();
+  }
+
+  /** @param {string} name */
+  succeeded(name) {
+    const hadStreak = this.#streaks.delete(name);
+    if (hadStreak) this.#report();
+  }
+
+  /** Repeats the report on a new tunnel. */
+  resume() {
+    this.#reported = { name: "", at: 0 };
+    this.#report();
+  }
+
+  /** Reports the oldest streak, so that the name is stable while several functions fail. */
+  #report() {
+    const now = performance.now();
+    const [name, { at }] = [...this.#streaks].find(([, streak]) => streak.count >= MIN_FAILURES && now - streak.at < EXPIRY_MS) ?? ["", { at: 0 }];
+    if (name === this.#reported.name && at - this.#reported.at < REFRESH_MS) return;
+    this.#reported = { name, at };
+
+    const { id: room, epoch, uplink: { tunnel } } = this.#room;
+    if (!(tunnel.features & FEATURE_TRACE)) return;
+    tunnel.send({ type: TRACE, size: FAILING, room, epoch, index: name ? Math.round(now - at) : 0, user: Buffer.from(name) });
+  }
+}
