@@ -10,6 +10,7 @@ type RoomActivity struct {
 	SurvivedErrors uint64    `json:"survivedErrors"`
 	LastHandler    string    `json:"lastHandler,omitempty"` // of the last such failure, like Assignment.FailedHandler
 	LastErrorAt    time.Time `json:"lastErrorAt,omitzero"`
+	LastFunction   string    `json:"lastFunction,omitempty"` // the application's own function within LastHandler, such as "match.view"
 }
 
 // RoomTicks holds the requested interval, the actual rate and the mean duration of a room's ticks in the last few seconds. If the room

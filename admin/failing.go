@@ -6,8 +6,11 @@ import "time"
 // backend, because it may hold game data.
 type RoomFailure struct {
 	// Step is StepLoad, StepCommit, or a handler that keeps failing, by its name in the JavaScript SDK, such as "every" or "save".
+	// If the room keeps running despite the failures, Step equals Function.
 	Step string    `json:"step"`
 	Time time.Time `json:"time"` // of the last failure
+	// Function is the function or handler that keeps throwing, such as "match.view", if the backend has named one.
+	Function string `json:"function,omitempty"`
 }
 
 // These are the values of RoomFailure.Step for a failed load and for failed commits. The store may be at fault for both.

@@ -29,6 +29,8 @@ type RoomWait struct {
 	Reason string `json:"reason"` // as in the JavaScript client's event, such as "slow-store"
 	Text   string `json:"text"`   // in English, and in the backend's own words if it has reported the wait
 	NodeID string `json:"nodeId"` // the node that knows of the wait; clients of other nodes may not be affected
+	// Function is the function that has not returned, such as "match.move", if Reason is "slow-handler".
+	Function string `json:"function,omitempty"`
 }
 
 // RoomHistory lists a room's past and current assignments to backends, and says whether older ones may be missing.

@@ -54,7 +54,7 @@ type Live struct {
 	Nodes    []LiveNode  `json:"nodes"`
 	Links    []LiveLink  `json:"links"`    // empty in the stream of one app
 	Backends []Backend   `json:"backends"` // the first MaxLiveBackends
-	Rooms    []Room      `json:"rooms"`    // the MaxLiveRooms with the most sessions
+	Rooms    []Room      `json:"rooms"`    // up to MaxLiveRooms: failing and hung ones, and those with the most sessions
 
 	Failures []LiveFailure `json:"failures"` // of the last five minutes, oldest first; the last one of each of MaxLiveFailures rooms
 	// ProcessProblems has the latest MaxLiveFailures kinds of trouble with the processes that agents run for rooms.

@@ -209,7 +209,7 @@ type Room struct {
 	Tainted     string `json:"taintedBackendName,omitempty"` // name of the previous backend, which may have a stale copy of the room
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
 
-	// Failing names the step at which the room fails. It is nil unless the room cannot load, or keeps failing without any client input.
+	// Failing names the step at which the room fails. It is nil unless the room cannot load, or its code or its commits keep failing.
 	// Status does not show such failures.
 	Failing *RoomFailure `json:"failing,omitempty"`
 	// Cause says how the room's backend has ended, if Status is "free". With CauseShutdown, nothing has failed.

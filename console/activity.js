@@ -5,7 +5,8 @@ import { backendLink, count, formatNumber, formatValue, table, timestamp } from 
 
 /**
  * @typedef {{ intervalMillis: number, perSecond?: number, busyMillis?: number }} Ticks admin.RoomTicks
- * @typedef {{ ticks?: Ticks, survivedErrors: number, lastHandler?: string, lastErrorAt?: string }} Activity admin.RoomActivity
+ * @typedef {{ ticks?: Ticks, survivedErrors: number, lastHandler?: string, lastFunction?: string, lastErrorAt?: string }} Activity
+ *   admin.RoomActivity
  * @typedef {{ backendName: string, failedHandler?: string, failedAt?: string, end?: string }} Assignment
  * @typedef {{ handler?: string, time?: string, backendName: string, outcome: string }} RoomError
  */
@@ -62,7 +63,7 @@ export function errorSection(app, { room, activity }, assignments) {
   const errors = interruptions(assignments);
   if (activity?.survivedErrors) {
     const outcome = `The room went on. It has survived ${count(activity.survivedErrors, "error")} since it was loaded.`;
-    errors.unshift({ handler: activity.lastHandler, time: activity.lastErrorAt, backendName: room.backendName, outcome });
+    errors.unshift({ handler: activity.lastFunction ?? activity.lastHandler, time: activity.lastErrorAt, backendName: room.backendName, outcome });
   }
 
   return errors.length > 0 && h("section.errors",

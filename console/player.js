@@ -21,6 +21,7 @@ const WAIT_TEXTS = {
   "slow-store": "its backend waits for the store",
   "no-lease": "its backend cannot renew its lease in time",
   "congested": "its backend sends more than the node can pass on",
+  "slow-handler": "one of its functions has not returned yet",
 };
 
 export class Player {

@@ -43,7 +43,7 @@ function describe(room) {
 /** @param {Room[]} rooms */
 function ofRooms(rooms) {
   // Return a line for each problem, with its rooms. Skip an empty room that has neither crashed nor failed, as its next use loads it.
-  const matters = (/** @type {Room} */ room) => roomProblem(room) && (room.sessions > 0 || room.crash || room.failing);
+  const matters = (/** @type {Room} */ room) => roomProblem(room) && (room.sessions > 0 || room.crash || room.failing || room.waiting?.function);
   return [...Map.groupBy(rooms.filter(matters), describe)].map(([problem, group]) => [nameRooms(group), `: ${problem}.`]);
 }
 

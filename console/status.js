@@ -4,8 +4,8 @@ import { h } from "./dom.js";
 
 /**
  * @typedef {{
- *   appId: string, room: string, name?: string, status: string, sessions: number, crash?: { action: string }, waiting?: { text: string },
- *   failing?: { step: string, time: string }, cause?: string,
+ *   appId: string, room: string, name?: string, status: string, sessions: number, crash?: { action: string },
+ *   waiting?: { text: string, function?: string }, failing?: { step: string, time: string, function?: string }, cause?: string,
  * }} Room
  * @typedef {{ appId: string, backendName: string, nodeId: string, draining: boolean, health?: string, otherStore?: boolean }} Backend
  */
@@ -13,9 +13,10 @@ import { h } from "./dom.js";
 /** Reports whether a room's backend has failed, or has shut down while players still need the room. @param {Room} room */
 export const hasLostBackend = ({ status, cause, sessions }) => status === "free" && (cause !== "backend-shutdown" || sessions > 0);
 
-/** Says why a room is failing: its load, its commits or a handler. It takes an admin.RoomFailure. @param {{ step: string }} failing */
-export function failingText({ step }) {
-  if (step === "load") return "it cannot be loaded";
+/** Says why a room is failing. @param {{ step: string, function?: string }} failing an admin.RoomFailure */
+export function failingText({ step, function: name }) {
+  if (step === name) return `"${name}" keeps throwing`;
+  if (step === "load") return name ? `"${name}" throws when the room loads` : "it cannot be loaded";
   return step === "commit" ? "its store rejects its commits" : `the handler "${step}" fails after each load`;
 }
 

@@ -64,3 +64,13 @@ func TestStallEndsWithItsBackend(t *testing.T) {
 		ann.expectAfter(t, 5*time.Second, wire.NotWaiting)
 	})
 }
+
+func TestSlowFunctionOutlastsTheHold(t *testing.T) {
+	withRunningRoom(t, func(t *testing.T, m *moveFixture, ann *waitingOut) {
+		epoch := m.row().Epoch
+		m.reportStall(epoch, wire.WaitSlowHandler)
+		ann.expectAfter(t, 2*m.nodes[0].r.env.Config.Hold, wire.WaitSlowHandler)
+		m.reportStall(epoch, wire.NotWaiting)
+		ann.expectAfter(t, waitCheckInterval, wire.NotWaiting)
+	})
+}

@@ -48,6 +48,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 		p.scaling.Collect(emit)
 	}
 	collectCrashingRooms(emit, p.router)
+	n.api.CollectBrokenRooms(emit)
 	n.processes.Collect(emit)
 	n.webhooks.Collect(emit)
 	if p.usage != nil {

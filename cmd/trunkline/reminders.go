@@ -22,7 +22,7 @@ func (c *roomOverdueCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	if err != nil {
 		return err
 	}
-	defer warnIfIncomplete(w, len(list.Rooms), list.Total, list.Unresponsive)
+	defer warnIfIncomplete(w, len(list.Rooms), list.Total, list.Unresponsive, "--app")
 	return c.print(w, list, func(t io.Writer) {
 		table := newRoomTable(list.Rooms, func(r admin.OverdueRoom) string { return r.Name })
 		writeRow(t, table.row("ROOM", "NAME", "APP", "REASON")...)

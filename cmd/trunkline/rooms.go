@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -95,9 +96,11 @@ func roomProblem(room admin.Room) string {
 	case room.Crash != nil && room.Crash.Action == "quarantined":
 		return "quarantined"
 	case room.Failing != nil:
-		return room.Failing.Step + "-fails"
+		return cmp.Or(room.Failing.Function, room.Failing.Step) + "-fails"
 	case hasLostBackend(room):
 		return "backend-gone"
+	case room.Waiting != nil && room.Waiting.Function != "":
+		return room.Waiting.Function + "-hangs"
 	case room.Waiting != nil:
 		return room.Waiting.Reason
 	}

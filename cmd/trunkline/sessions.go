@@ -28,9 +28,10 @@ type sessionListFlags struct {
 }
 
 // warnIfIncomplete warns if a list is truncated or lacks some nodes' entries. It writes to stderr, so that stdout holds only the list.
-func warnIfIncomplete(w *cli, listed, total int, unresponsive []string) {
+// filter is the command's flag that narrows the list.
+func warnIfIncomplete(w *cli, listed, total int, unresponsive []string, filter string) {
 	if listed < total {
-		writeRow(w.stderr, fmt.Sprintf("warning: listed %d of %d entries; raise --limit or filter with --user", listed, total))
+		writeRow(w.stderr, fmt.Sprintf("warning: listed %d of %d entries; raise --limit or filter with %s", listed, total, filter))
 	}
 	if len(unresponsive) > 0 {
 		writeRow(w.stderr, "warning: the list may be incomplete: no response from "+strings.Join(unresponsive, ", ")+"; see 'trunkline members'")
@@ -51,7 +52,7 @@ func (c *sessionsCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 
-	defer warnIfIncomplete(w, len(list.Sessions), list.Total, list.Unresponsive)
+	defer warnIfIncomplete(w, len(list.Sessions), list.Total, list.Unresponsive, "--user")
 	return c.print(w, list, func(t io.Writer) {
 		writeRow(t, "SESSION", "USER", "NAME", "NODE", "TRANSPORT", "RTT", "AGE")
 		for _, s := range list.Sessions {
@@ -82,7 +83,7 @@ func (c *disconnectsCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 		return err
 	}
 
-	defer warnIfIncomplete(w, len(list.Disconnects), list.Total, list.Unresponsive)
+	defer warnIfIncomplete(w, len(list.Disconnects), list.Total, list.Unresponsive, "--user")
 	return c.print(w, list, func(t io.Writer) {
 		writeRow(t, "TIME", "USER", "NAME", "ROOM", "APP", "NODE", "DURATION", "CODE", "FAULT", "REASON")
 		for _, d := range slices.Backward(list.Disconnects) { // newest last, as in a log

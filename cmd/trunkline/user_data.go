@@ -65,7 +65,7 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if data.Login == nil && len(data.Disconnects)+len(all.Events) == 0 {
 		writeRow(w.stderr, "warning: "+errNoUserData(names(data.App), c.User).Error())
 	}
-	defer warnIfIncomplete(w, 0, 0, data.Unresponsive)
+	defer warnIfIncomplete(w, 0, 0, data.Unresponsive, "")
 	defer warnOfMissingEvents(w, all, names, nil)
 	return printJSON(w.stdout, userExport{c.User, data, all.Events, all.Missing, all.KeptSince, all.Silent})
 }

@@ -26,7 +26,7 @@ func (c *roomWhyCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 	if err != nil {
 		return err
 	}
-	defer warnIfIncomplete(w, len(e.Sessions), e.TotalSessions, nil)
+	defer warnIfIncomplete(w, len(e.Sessions), e.TotalSessions, nil, "--user")
 	return c.print(w, e, func(t io.Writer) { writeExplanation(t, c.Room, e, time.Now()) })
 }
 
@@ -104,18 +104,22 @@ func writeHealth(t io.Writer, room admin.Room) {
 	}
 
 	if f := room.Failing; f != nil {
-		writeRow(t, fmt.Sprintf("It is failing: %s, last at %s. See the backend's log.", describeFailingStep(f.Step), formatTime(f.Time)))
+		writeRow(t, fmt.Sprintf("It is failing: %s, last at %s. See the backend's log.", describeFailingStep(*f), formatTime(f.Time)))
 	}
 }
 
-func describeFailingStep(step string) string {
-	switch step {
-	case admin.StepLoad:
+func describeFailingStep(f admin.RoomFailure) string {
+	switch {
+	case f.Step == f.Function:
+		return fmt.Sprintf("%q keeps throwing", f.Function)
+	case f.Step == admin.StepLoad && f.Function != "":
+		return fmt.Sprintf("%q throws when the room loads", f.Function)
+	case f.Step == admin.StepLoad:
 		return "it cannot be loaded"
-	case admin.StepCommit:
+	case f.Step == admin.StepCommit:
 		return "its store rejects its commits"
 	}
-	return fmt.Sprintf("the handler %q fails after each load", step)
+	return fmt.Sprintf("the handler %q fails after each load", f.Step)
 }
 
 func writePlace(t io.Writer, place admin.RoomPlace) {

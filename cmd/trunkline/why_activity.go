@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -19,6 +20,6 @@ func writeActivity(t io.Writer, a *admin.RoomActivity) {
 	}
 	if a.SurvivedErrors > 0 {
 		writeRow(t, fmt.Sprintf("Errors that it has survived since it was loaded: %d. The last was in its handler %q at %s. See the backend's log.",
-			a.SurvivedErrors, a.LastHandler, formatTime(a.LastErrorAt)))
+			a.SurvivedErrors, cmp.Or(a.LastFunction, a.LastHandler), formatTime(a.LastErrorAt)))
 	}
 }

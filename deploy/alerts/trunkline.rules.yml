@@ -214,6 +214,20 @@ groups:
         annotations:
           summary: The handler {{ $labels.handler }} of room {{ $labels.room }} crashes or blocks the backends of app {{ $labels.app }}.
           runbook: docs/operations/alerts.md#trunklineroomcrashesbackends
+      - alert: TrunklineRoomsFailing
+        expr: sum by (job, app, function) (trunkline_failing_rooms) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.function }} keeps failing in {{ $value }} rooms of app {{ $labels.app }}."
+          runbook: docs/operations/alerts.md#trunklineroomsfailing
+      - alert: TrunklineRoomsHung
+        expr: sum by (job, app, function) (trunkline_hung_rooms) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.function }} blocks {{ $value }} rooms of app {{ $labels.app }}."
+          runbook: docs/operations/alerts.md#trunklineroomshung
       - alert: TrunklineProcessCannotStart
         expr: sum by (job, app, reason) (trunkline_room_process_recent_agent_faults) > 0
         labels: {severity: critical}

@@ -23,6 +23,7 @@ type Fault struct {
 	IsLoaded bool // the room runs, but its store rejects its commits
 	Epoch    wire.Epoch
 	At       time.Time
+	Function string // the application's function that has made the load fail, if the backend has named it
 }
 
 // Faults holds the latest failed load or rejected commit of each room on this node's backends, for operators. Unlike a handler's failure,
@@ -45,12 +46,12 @@ func (f *Faults) Of(key room.Key) (Fault, bool) {
 }
 
 // refused records a Fault for a room whose load has failed. If the game has refused the room on purpose instead, it clears any Fault.
-func (f *Faults) refused(key room.Key, epoch wire.Epoch, hasFailed bool) {
+func (f *Faults) refused(key room.Key, epoch wire.Epoch, hasFailed bool, function string) {
 	if !hasFailed {
 		f.end(key, epoch)
 		return
 	}
-	f.set(key, Fault{Epoch: epoch, At: time.Now()}, loadFaultTTL)
+	f.set(key, Fault{Epoch: epoch, At: time.Now(), Function: function}, loadFaultTTL)
 }
 
 func (f *Faults) commitsRejected(key room.Key, epoch wire.Epoch) {

@@ -21,7 +21,8 @@ const reasonLoadFailed = "The room's load handler has failed; see the backend's 
 // loadState records how far a room's load on one tunnel has got in one epoch, and which kind of caller has started it. The lock of its
 // roomStates guards it.
 type loadState struct {
-	phase loadPhase
+	function string // the application's function that has failed, if the backend has named it
+	phase    loadPhase
 	// wasByID means that a caller by ID has started a load. It outlasts the refusal, because the Open of a second such caller may
 	// have crossed that refusal, and have started another load.
 	wasByID bool
@@ -70,9 +71,12 @@ func (l *roomLoads) accepted(id wire.RoomID, epoch wire.Epoch) (wasLoadingByID b
 	return wasLoadingByID
 }
 
-func (l *roomLoads) handlerFailed(id wire.RoomID, epoch wire.Epoch) {
+func (l *roomLoads) handlerFailed(id wire.RoomID, epoch wire.Epoch, function string) {
 	if l.conn.isAssigned(id, epoch) {
-		l.rooms.update(id, epoch, func(s *loadState) { s.failed = true })
+		l.rooms.update(id, epoch, func(s *loadState) {
+			s.failed = true
+			s.function = function
+		})
 	}
 }
 
@@ -110,7 +114,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 
 	o := t.owner
 	if t.isAssigned(id, epoch) {
-		o.Faults.refused(t.key(id), epoch, load.failed || code == wire.CodeInternal)
+		o.Faults.refused(t.key(id), epoch, load.failed || code == wire.CodeInternal, load.function)
 	}
 
 	why := o.mover.noteRefused(t, id, epoch, code, reason)

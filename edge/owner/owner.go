@@ -144,6 +144,7 @@ type Owner struct {
 	Creations Creations // the new rooms that backends have yet to accept
 	Faults    Faults    // the rooms that backends cannot load or commit
 
+	exceptions   exceptionReports  // the rooms whose code fails
 	replacements replacementSearch // finds a backend that can run the rooms of a silent one
 	follower     follower          // moves rooms to their players
 	players      playerRegions     // records where those players are
@@ -179,6 +180,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	o.Leaves = Leaves{env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, ledgers: make(map[Process]*ledger)}
 	o.Creations = Creations{env: e, rooms: rooms, rows: &o.rowKeeper, entries: make(map[assignment]*creation)}
 	o.Faults.init(e)
+	o.exceptions.init(e)
 	o.follower = follower{env: e, deps: deps, backends: backends}
 	o.players = playerRegions{env: e, backends: backends}
 	o.native = native{env: e, rooms: rooms, deps: deps, leaves: &o.Leaves}
@@ -241,6 +243,7 @@ func (o *Owner) Sweep() {
 	o.Leaves.sweep()
 	o.mover.sweep()
 	o.Faults.sweep()
+	o.exceptions.rooms.Sweep()
 
 	for _, b := range o.backendSet.all() {
 		b.departed.Sweep()

@@ -341,8 +341,9 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	}
 	switch f.Kind {
 	case wire.TraceFailed:
+		t.owner.exceptions.set(&t.backendConn, f.Room, Exception{IsFatal: true, Epoch: f.Epoch, At: time.Now()})
 		if handler := wire.Handler(f.Code); handler == wire.HandlerLoad {
-			t.loads.handlerFailed(f.Room, f.Epoch) // the refusal or release that follows decides the effect
+			t.loads.handlerFailed(f.Room, f.Epoch, wire.CleanFunctionName(f.User)) // the refusal or release that follows decides the effect
 		} else {
 			t.handlerFailed(failure{f.Room, f.Epoch, handler})
 		}
@@ -355,8 +356,8 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 	}
 }
 
-// Noticed passes a backend's notice to the part of the tunnel that handles it: a measurement of activity, the answer to a rollout's check,
-// or an agent's report about a room's process or its start. A report that the process is ready also confirms the room's tentative row.
+// Noticed passes a backend's notice to the part of the tunnel that handles it. An agent's report that a process is ready also confirms
+// the room's tentative row.
 func (t *Tunnel) Noticed(n tunnel.Notice) {
 	if !t.byTrace.hasFeature() {
 		return
@@ -365,6 +366,8 @@ func (t *Tunnel) Noticed(n tunnel.Notice) {
 	switch n := n.(type) {
 	case tunnel.Measured:
 		t.activity.answered(n)
+	case tunnel.Failing:
+		t.owner.exceptions.set(&t.backendConn, n.Room, Exception{Function: n.Function, Epoch: n.Epoch, At: time.Now().Add(-n.Age)})
 	case tunnel.Checked:
 		t.checks.answered(n)
 	case tunnel.ProcessReport:

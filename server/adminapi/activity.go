@@ -18,6 +18,7 @@ func describeActivity(a *wire.Activity, now time.Time) *admin.RoomActivity {
 	out := &admin.RoomActivity{SurvivedErrors: a.Errors}
 	if a.Errors > 0 {
 		out.LastHandler = a.LastHandler.String()
+		out.LastFunction = a.LastFunction
 		out.LastErrorAt = now.Add(-time.Duration(min(a.SinceLastMicros, math.MaxInt64/1000)) * time.Microsecond).UTC()
 	}
 	if a.IntervalMicros == 0 {

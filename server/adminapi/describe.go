@@ -99,7 +99,12 @@ func (h *describer) describeWait(app wire.AppID, id wire.RoomID) *admin.RoomWait
 	if reason == wire.NotWaiting {
 		return nil
 	}
-	return &admin.RoomWait{Reason: reason.String(), Text: cmp.Or(detail, reason.Text()), NodeID: h.node}
+	wait := &admin.RoomWait{Reason: reason.String(), Text: cmp.Or(detail, reason.Text()), NodeID: h.node}
+	if reason == wire.WaitSlowHandler && detail != "" {
+		wait.Function = wire.CleanFunctionName(detail)
+		wait.Text = `"` + wait.Function + `" has not returned yet`
+	}
+	return wait
 }
 
 // lookupRoom returns a room's row in the table, and reports whether the room was found. Unlike Table.Lookup, it also finds an unloaded

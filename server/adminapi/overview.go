@@ -50,9 +50,10 @@ type liveReport struct {
 	Counters        live.Counters              `json:"counters"`
 	Sessions        int                        `json:"sessions"`
 	Links           []admin.Link               `json:"links"`
-	Rooms           []edge.OccupiedRoom        `json:"rooms"` // the fullest rooms
-	Waits           []roomWait                 `json:"waits"` // for the entries of Rooms that stand still
-	Notes           []roomNote                 `json:"notes"` // on the rooms of the request
+	Rooms           []edge.OccupiedRoom        `json:"rooms"`  // the fullest rooms
+	Waits           []roomWait                 `json:"waits"`  // for the entries of Rooms that stand still
+	Notes           []roomNote                 `json:"notes"`  // on the rooms of the request
+	Broken          []roomNote                 `json:"broken"` // failing and hung rooms, however few sessions they have
 	BackendSessions map[wire.BackendID]int     `json:"backendSessions"`
 	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
 	GraceMillis     map[wire.BackendID]float64 `json:"graceMillis"`
@@ -87,6 +88,8 @@ func (h *overview) reportLive(ctx context.Context, req liveRequest) liveReport {
 	for i := range report.Notes {
 		report.Notes[i].Waiting = nil // report.Waits already has the waits that matter
 	}
+
+	report.Broken = h.brokenRooms(req.App, maxLiveBrokenRooms)
 
 	rooms := h.router.OccupiedRooms(req.App)
 	report.Sessions = 0
@@ -268,8 +271,8 @@ func (h *overview) firstRooms(app *wire.AppID) (rooms []edge.OccupiedRoom) {
 	return rooms
 }
 
-// liveRooms merges the rooms in the nodes' reports with firstRooms, adds up their sessions, and describes the fullest ones for the console,
-// with their names, failures and waits. It sorts them by app and ID, so that a room keeps its place on the page.
+// liveRooms merges the rooms in the nodes' reports with firstRooms, adds up their sessions, and describes the broken and the fullest ones
+// for the console. It sorts them by app and ID, so that a room keeps its place on the page.
 func (h *overview) liveRooms(firstRooms []edge.OccupiedRoom, reports map[string]liveReport) []admin.Room {
 	type roomKey struct {
 		app wire.AppID
@@ -300,8 +303,20 @@ func (h *overview) liveRooms(firstRooms []edge.OccupiedRoom, reports map[string]
 		}
 	}
 
+	broken := make(map[roomKey]edge.OccupiedRoom)
+	for _, report := range reports {
+		notes.add(report.Broken)
+		for _, note := range report.Broken {
+			app, _ := wire.ParseAppID(note.App) // a node has written it
+			key := roomKey{app, roomID(app, note.Room)}
+			broken[key] = cmp.Or(broken[key], merged[key], edge.OccupiedRoom{App: app, ID: key.id})
+			delete(merged, key)
+		}
+	}
+	shown := slices.Concat(fullestRooms(slices.Collect(maps.Values(broken))), fullestRooms(slices.Collect(maps.Values(merged))))
+
 	out := []admin.Room{}
-	for _, room := range fullestRooms(slices.Collect(maps.Values(merged))) {
+	for _, room := range shown[:min(len(shown), admin.MaxLiveRooms)] {
 		if row, ok := table.Lookup(room.App, room.ID); ok {
 			described := h.describeRoom(room.App, room.ID, row)
 			described.Name = cmp.Or(room.Name, described.Name)

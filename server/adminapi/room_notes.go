@@ -61,7 +61,7 @@ func (h *describer) localNotes(_ context.Context, rooms []roomRef) (notes []room
 }
 
 func (h *describer) localNote(app wire.AppID, id wire.RoomID) roomNote {
-	return roomNote{Name: h.router.RoomName(app, id), Failing: h.describeFault(app, id), Waiting: h.describeWait(app, id)}
+	return roomNote{Name: h.router.RoomName(app, id), Failing: h.describeFailure(app, id), Waiting: h.describeWait(app, id)}
 }
 
 // describeFault returns the time of a room's failure, and its step: the load, the first save or a commit. It returns nil unless the
@@ -84,7 +84,7 @@ func (h *describer) describeFault(app wire.AppID, id wire.RoomID) *admin.RoomFai
 	case slices.ContainsFunc(assignments, func(a admin.Assignment) bool { return a.Epoch == uint64(fault.Epoch) && a.FailedHandler == save }):
 		step = save // the load of a new room ends with its first commit
 	}
-	return &admin.RoomFailure{Step: step, Time: fault.At.UTC()}
+	return &admin.RoomFailure{Step: step, Time: fault.At.UTC(), Function: fault.Function}
 }
 
 // addTo merges a node's note into the API's description of the room. It sets the name if the room has none, the failure if it has none or

@@ -133,7 +133,7 @@ func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomRepor
 
 	report.Waiting = h.describeWait(f.App, id)
 	report.Name = h.router.RoomName(f.App, id)
-	report.Failing = h.describeFault(f.App, id)
+	report.Failing = h.describeFailure(f.App, id)
 
 	row, ok := h.cluster.Table().Lookup(f.App, id)
 	if !ok || row.Free {

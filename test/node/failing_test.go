@@ -3,9 +3,13 @@
 package node
 
 import (
+	"bufio"
 	"errors"
+	"net/http"
+	"os/exec"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -47,11 +52,55 @@ func TestEveryNodeShowsAFailingRoomUntilItWorks(t *testing.T) {
 		expectOutput(t, n, `It is failing: it cannot be loaded, last at `, "rooms", "why", "bad:load")
 		expectOutput(t, n, `It is failing: the handler "every" fails after each load`, "rooms", "why", "bad:tick")
 	}
+	harness.WaitFor(t, "both rooms in the metric", func() bool { return owner.Metric("trunkline_failing_rooms") == 2 })
 
 	isMended.Store(true)
 	for _, n := range nodes {
 		expectOutput(t, n, `bad:load .* running .* -\n`, "rooms")
 		expectOutput(t, n, `bad:tick .* running .* -\n`, "rooms")
+	}
+}
+
+func TestEveryNodeNamesAFailingOrHungFunction(t *testing.T) {
+	t.Parallel()
+	testenv.NeedTools(t, "node")
+	nodes, app := harness.NewCluster(t, 2, harness.NewDev, "--no-announce-nodes").Start(), harness.NewApp("tracked")
+	edge, owner := nodes[0], nodes[1]
+	backend := harness.Start(t, "backend", exec.Command("node", "testdata/tracked.mjs", owner.Tunnel, app.Secret), nil)
+	t.Cleanup(func() { backend.Kill() })
+	harness.WaitFor(t, "the backend", func() bool { return len(edge.Backends(app)) == 1 })
+	in := func(room string) sdk.ClientConfig {
+		return sdk.ClientConfig{Addrs: []string{"ws://" + edge.Client}, Room: room, Token: app.IssueToken(t, edge, "ann")}
+	}
+	app.Connect(t, in("bad:hang"))
+	app.Connect(t, in("bad:load"))
+	recovering, leaving := app.Connect(t, in("bad:view")), app.Connect(t, in("bad:leaves"))
+
+	expectOutput(t, edge, `bad:view .* failing .* match.view-fails\n`, "rooms")
+	expectOutput(t, edge, `bad:load .* match.migrate-fails\n`, "rooms")
+	expectOutput(t, edge, `bad:hang .* match.buy-hangs\n`, "rooms")
+	expectOutput(t, edge, `(?s)"match.view" keeps throwing.*in its handler "match.view"`, "rooms", "why", "bad:view")
+	expectOutput(t, edge, `"match.migrate" throws when the room loads`, "rooms", "why", "bad:load")
+	expectOutput(t, edge, `slow-handler.*"match.buy" has not returned`, "rooms", "why", "bad:hang")
+	expectInOverview(t, edge, `"function":"match.buy"`)
+	harness.WaitFor(t, "the metrics", func() bool {
+		return owner.Metric("trunkline_failing_rooms") == 3 && owner.Metric("trunkline_hung_rooms") == 1
+	})
+
+	recovering.SendText(t, "repair")
+	leaving.SendText(t, "release")
+	expectOutput(t, edge, `bad:view .* running .* -\n`, "rooms")
+	harness.WaitFor(t, "two rooms to recover", func() bool { return owner.Metric("trunkline_failing_rooms") == 1 })
+}
+
+func expectInOverview(t *testing.T, n *harness.Node, text string) {
+	t.Helper()
+	resp, err := (&http.Client{Timeout: harness.Timeout}).Get("http://" + n.Admin + "/v1/live")
+	harness.Check(t, err)
+	defer resp.Body.Close()
+	for events, line := bufio.NewReader(resp.Body), ""; !strings.Contains(line, text); {
+		line, err = events.ReadString('\n')
+		harness.Check(t, err)
 	}
 }
 

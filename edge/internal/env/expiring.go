@@ -1,6 +1,8 @@
 package env
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -69,6 +71,13 @@ func (e *Expiring[K, V]) Get(k K) (v V, ok bool) {
 		return found.value, true
 	}
 	return v, false
+}
+
+// Keys returns the keys of the entries, including expired ones that Sweep has yet to free.
+func (e *Expiring[K, V]) Keys() []K {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Collect(maps.Keys(e.entries))
 }
 
 // Take removes k and returns its value, or the zero value if k is absent. Unlike Get, it ignores the entry's expiry time.

@@ -61,6 +61,12 @@ type CrashingRoom struct {
 	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, up to 10 for each app."`
 }
 
+// BrokenRooms counts the failing and hung rooms on this node's backends. It has the label "app".
+type BrokenRooms struct {
+	Failing map[string]int `failing_rooms:"Rooms that keep failing on each app's backends at this node, by function. Functions beyond 10 per app count as other." labels:"function"`
+	Hung    map[string]int `hung_rooms:"Rooms blocked by a slow function on each app's backends at this node, by function. Functions beyond 10 per app count as other." labels:"function"`
+}
+
 // RoomProcesses counts the starts, failed starts and crashes of rooms' processes on the agents at this node, and the refusals by full
 // agents. It has totals, and the failures and refusals of the last 10 minutes. It has the label "app".
 type RoomProcesses struct {

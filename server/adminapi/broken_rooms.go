@@ -1,0 +1,92 @@
+package adminapi
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/base/metrics"
+	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// maxLiveBrokenRooms limits the broken rooms that one node adds to the console's overview.
+	maxLiveBrokenRooms = 100
+	// maxFunctionLabels limits each app's series in a metric, because its backends choose the names.
+	maxFunctionLabels = 10
+)
+
+// describeFailure returns why a room is failing on a backend of this node, or nil.
+func (h *describer) describeFailure(app wire.AppID, id wire.RoomID) *admin.RoomFailure {
+	if fault := h.describeFault(app, id); fault != nil {
+		return fault
+	}
+	exception, ok := h.router.Owner().Exception(room.Key{App: app, ID: id})
+	switch {
+	case !ok:
+		return nil
+	case exception.IsFatal:
+		return history.RepeatedFailure(h.history.Room(app, id).Assignments, time.Now())
+	}
+	return &admin.RoomFailure{Step: exception.Function, Function: exception.Function, Time: exception.At.UTC()}
+}
+
+// brokenRooms returns up to limit rooms of this node's backends that hang or have been failing within wire.FailingTTL, ordered by room
+// ID. A nil app selects all apps.
+func (h *describer) brokenRooms(app *wire.AppID, limit int) (notes []roomNote) {
+	byID := func(a, b room.Key) int { return cmp.Compare(a.ID, b.ID) }
+	for _, key := range slices.SortedFunc(maps.Keys(h.router.Owner().ReportedRooms()), byID) {
+		if len(notes) == limit {
+			break
+		}
+		if app != nil && key.App != *app {
+			continue
+		}
+		if note := h.localNote(key.App, key.ID); note.isFailing() || note.isHung() {
+			note.roomRef = roomRef{key.App.String(), key.ID.String()}
+			notes = append(notes, note)
+		}
+	}
+	return notes
+}
+
+func (n roomNote) isFailing() bool {
+	return n.Failing != nil && time.Since(n.Failing.Time) < wire.FailingTTL
+}
+
+func (n roomNote) isHung() bool { return n.Waiting != nil && n.Waiting.Function != "" }
+
+// CollectBrokenRooms emits the number of failing and hung rooms on this node's backends, by app and function.
+func (a *API) CollectBrokenRooms(emit admin.Emit) {
+	if !a.joined.Load() {
+		return
+	}
+
+	apps := map[string]*metrics.BrokenRooms{}
+	for _, note := range a.rooms.brokenRooms(nil, math.MaxInt) {
+		if apps[note.App] == nil {
+			apps[note.App] = &metrics.BrokenRooms{Failing: map[string]int{}, Hung: map[string]int{}}
+		}
+		if note.isFailing() {
+			countFunction(apps[note.App].Failing, cmp.Or(note.Failing.Function, note.Failing.Step))
+		}
+		if note.isHung() {
+			countFunction(apps[note.App].Hung, note.Waiting.Function)
+		}
+	}
+	for app, counts := range apps {
+		metrics.Collect(emit, counts, "app", app)
+	}
+}
+
+func countFunction(counts map[string]int, name string) {
+	if counts[name] == 0 && len(counts) >= maxFunctionLabels {
+		name = "other"
+	}
+	counts[name]++
+}
