@@ -47,12 +47,19 @@ function interruptions(assignments) {
   });
 }
 
-/** @param {{ totalSessions: number, activity?: Activity }} why @param {Assignment[]} assignments */
-export function activityFigures({ totalSessions, activity }, assignments) {
+/** Counts distinct users, unless the list of sessions is truncated. @param {{ user: string }[]} sessions @param {number} total */
+function playerFigure(sessions, total) {
+  if (sessions.length < total) return figure("Connections", formatNumber(total), "open now");
+  const users = new Set(sessions.map((session) => session.user || session));
+  return figure("Players", formatNumber(users.size), `with ${count(total, "connection")}`);
+}
+
+/** @param {{ sessions: { user: string }[], totalSessions: number, activity?: Activity }} why @param {Assignment[]} assignments */
+export function activityFigures({ sessions, totalSessions, activity }, assignments) {
   const survived = activity?.survivedErrors ?? 0, fatal = interruptions(assignments).length;
   const parts = [fatal > 0 && `${formatNumber(fatal)} stopped the room`, survived > 0 && `${formatNumber(survived)} survived`].filter(Boolean);
   return [
-    figure("Players", formatNumber(totalSessions), "connected now"),
+    playerFigure(sessions, totalSessions),
     tickFigures(activity),
     figure("Errors", formatNumber(survived + fatal), parts.join(", ") || "none is reported", survived + fatal > 0),
   ];

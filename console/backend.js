@@ -13,7 +13,7 @@ const MAX_EVENTS = 100;
 const WARNINGS = ["backend-ended", "process-start-failed", "process-crashed"];
 const KINDS = ["backend-attached", "room-assigned", "room-unassigned", ...WARNINGS].join();
 const CHARTS = [
-  { title: "Players", metric: "players" },
+  { title: "Connections", metric: "players" },
   { title: "Rooms", metric: "rooms" },
   { title: "Attached", note: "1 for yes, 0 for no", metric: "backends" },
   { title: "Round trip", note: "to its node", metric: "tunnel_rtt" },

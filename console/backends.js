@@ -14,7 +14,7 @@ const MAX_ENDED = 100;
 
 export async function load(parameters) {
   const range = rangeOf(parameters);
-  const players = { title: "Players by backend", metric: "players", by: "backend" };
+  const players = { title: "Connections by backend", metric: "players", by: "backend" };
   const rtt = { title: "Round trip to the node by backend, p99", metric: "tunnel_rtt", by: "backend", stat: "p99" };
   const records = Promise.all([loadCharts({ players, rtt }, range, parameters), loadEvents({ kind: "backend-ended", limit: MAX_ENDED }, range)]);
   return { records: await orError(records) };
@@ -28,7 +28,7 @@ export function backendTable(backends) {
     App: appColumn(),
     Status: backendStatus,
     Node: ({ nodeId, region }) => nodeId && `${nodeId} (${region})`,
-    Players: ({ sessions }) => formatNumber(sessions),
+    Connections: ({ sessions }) => formatNumber(sessions),
     Rooms: ({ rooms }) => formatNumber(rooms),
     "Round trip": ({ rttMillis }) => formatRoundTrip(rttMillis),
     "Grace period": ({ graceMillis }) => graceMillis ? `${formatNumber(graceMillis)} ms` : "–",

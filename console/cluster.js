@@ -8,7 +8,7 @@ import { count, formatNumber, formatValue, table, timestamp } from "./widgets.js
 
 export const reloadInterval = 3000;
 
-const CHARTS = { players: { title: "Players by node", note: "all apps", metric: "players", by: "node" } };
+const CHARTS = { players: { title: "Connections by node", note: "all apps", metric: "players", by: "node" } };
 
 export async function load(parameters) {
   const [cluster, { members }, charts] = await Promise.all([
@@ -32,7 +32,7 @@ const NODE_COLUMNS = {
   Role: ({ leader, role }) => leader ? h("b", "leader") : role || "–",
   "Lease left": ({ report }) => report?.leaseHeld === false ? h("span.bad", "expired") : formatValue(report?.leaseLeftMillis, "milliseconds"),
   "Lag in entries": ({ report }) => formatValue(report?.lag),
-  Players: ({ report }) => formatValue(report?.sessions),
+  Connections: ({ report }) => formatValue(report?.sessions),
   Tunnels: ({ report }) => formatValue(report?.tunnels),
   Version: ({ version }) => version,
 };

@@ -30,7 +30,7 @@ function layOut(nodes, spacing) {
 
 function describe(node) {
   if (hasFailed(node)) return "not responding";
-  return [count(node.sessions, "player"), node.leader && "leads", node.status === "draining" && "draining"].filter(Boolean).join(", ");
+  return [count(node.sessions, "connection"), node.leader && "leads", node.status === "draining" && "draining"].filter(Boolean).join(", ");
 }
 
 const summary = (node) => `${node.nodeId} (${node.region}): ${describe(node)}`;

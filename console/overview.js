@@ -55,7 +55,7 @@ function figures(samples) {
     h("strong", rows.length ? formatNumber(rows.at(-1)[name]) : "–"),
     sparkline(rows.map((row) => row[name])));
   return h("div.figures",
-    figure("Players", samples, "sessions"),
+    figure("Connections", samples, "sessions"),
     figure("Rooms", samples, "rooms"),
     figure("Backends", samples, "backends"),
     hasRates && [
@@ -76,9 +76,9 @@ function playerChart({ nodes, samples }) {
   const regions = [...new Set(nodes.map(({ region }) => region))].sort();
   const series = regions.map((name) => {
     const values = samples.map(({ sessionsByRegion }) => sessionsByRegion?.[name] ?? null); // absent while the region is silent
-    return { name: regions.length > 1 ? name : "players", values, total: values.at(-1) };
+    return { name: regions.length > 1 ? name : "connections", values, total: values.at(-1) };
   });
-  return lineChart({ title: regions.length > 1 ? "Players by region" : "Players", note: "live", times: samples.map(({ time }) => Date.parse(time)), series, zoomable: false });
+  return lineChart({ title: regions.length > 1 ? "Connections by region" : "Connections", note: "live", times: samples.map(({ time }) => Date.parse(time)), series, zoomable: false });
 }
 
 function devButton(label, path, disabled) {
@@ -92,7 +92,7 @@ function linkActions(links) {
 
 function roomTile(room) {
   const problem = roomProblem(room);
-  return h("a", { href: roomHref(room), title: count(room.sessions, "player"), class: problem && "bad" },
+  return h("a", { href: roomHref(room), title: count(room.sessions, "connection"), class: problem && "bad" },
     room.name || room.room, " ", h("b", room.sessions), problem && ` ${problem}`);
 }
 
@@ -115,7 +115,7 @@ function backendCard(backend) {
   const isBot = backend.backendName.startsWith("bot-backend-");
   const facts = [
     viewer.apps.length > 1 && !state.app && `app ${appName(backend.appId)}`,
-    `${count(backend.sessions, "player")} in ${count(backend.rooms, "room")}`,
+    `${count(backend.sessions, "connection")} in ${count(backend.rooms, "room")}`,
     live.nodes.length > 1 && backend.nodeId && `at ${backend.nodeId} (${backend.region})`,
     backend.rttMillis && `round trip ${formatRoundTrip(backend.rttMillis)}`,
     backend.version && `version ${backend.version}`,

@@ -11,7 +11,7 @@ export function view() {
     Room: (room) => h("a", { href: roomHref(room) }, room.name || room.room),
     App: state.viewer.apps.length > 1 && !state.app && ((room) => appName(room.appId)),
     Status: roomStatus,
-    Players: (room) => formatNumber(room.sessions),
+    Connections: (room) => formatNumber(room.sessions),
     Backend: (room) => backendLink(room.appId, room.backendName) || "none",
     Node: nodes.length > 1 && ((room) => room.nodeId && `${room.nodeId} (${room.region})`),
   };

@@ -15,7 +15,7 @@ export function load(parameters) {
     peak: { metric: "players" },
     joined: { metric: "joins" },
     sent: { metric: "bytes_out" },
-    players: { title: "Players", metric: "players", by },
+    players: { title: "Connections", metric: "players", by },
     joins: { title: "Joins", metric: "joins", by },
     rooms: { title: "Rooms", metric: "rooms", by: by === "transport" ? undefined : by },
     out: { title: "Traffic to clients", metric: "bytes_out", by },
@@ -47,7 +47,7 @@ function dailyFigures({ users, retention }) {
 export function view(parameters, charts) {
   return [
     toolbar("Usage", rangeOf(parameters), parameters, SPLITS),
-    totalFigure("Peak players", charts.peak, "in this range"),
+    totalFigure("Peak connections", charts.peak, "in this range"),
     totalFigure("Joins", charts.joined, "in this range"),
     totalFigure("Traffic to clients", charts.sent, "in this range"),
     dailyFigures(charts),
