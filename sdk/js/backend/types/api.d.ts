@@ -97,6 +97,15 @@ export declare class Room<RoomData = any, SessionData = any> {
      * @returns {() => void} a function that stops the ticks
      */
     every(ms: number, action: (elapsed: number) => unknown): () => void;
+    /**
+     * Runs a function immediately, and returns its result or rethrows its exception. If the function keeps failing or hangs, operators see
+     * `name` instead of the handler's name. While it hangs, clients wait with the reason "slow-handler".
+     * @template T
+     * @param {string} name such as "match.move". Use a name from your code, never a client's text
+     * @param {() => T} action if it returns a promise, it counts as running until that settles
+     * @returns {T}
+     */
+    track<T>(name: string, action: () => T): T;
     /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
     release(): void;
     /**

@@ -128,7 +128,8 @@ export type Options = {
      */
     retryPosts?: boolean;
     /**
-     * the logger for connection events and exceptions, `console` by default
+     * the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
+     * `%` is doubled in a message that an exception follows
      */
     log?: Log;
 };
@@ -156,11 +157,11 @@ export type Handlers<R = any, S = any> = {
     disconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
      * runs when the client is back after
-     * `disconnect`, always with one `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
+     * `disconnect`, always with `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
      */
-    reconnect?: (room: Room<R, S>, session: Session<S>, ...info: {
+    reconnect?: ((room: Room<R, S>, session: Session<S>, info?: any) => unknown) & ((room: Room<R, S>, session: Session<S>, info: {
         gap: boolean;
-    }[]) => unknown;
+    }) => unknown);
     /**
      * runs once after `load`, when all users who were connected at the room's last commit have
      * joined again, and at the latest after `rejoinWait`

@@ -1,9 +1,9 @@
 export type Status = "connecting" | "connected" | "reconnecting" | "closed";
-export type WaitReason = "no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "slow-store" | "no-lease" | "congested" | "unknown";
+export type WaitReason = "no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "slow-store" | "no-lease" | "congested" | "slow-handler" | "unknown";
 /** @typedef {"connecting" | "connected" | "reconnecting" | "closed"} Status */
 /**
  * Why a room handles no messages. "unknown" stands for a reason of a later version.
- * @typedef {"no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "slow-store" | "no-lease" | "congested" | "unknown"} WaitReason
+ * @typedef {"no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "slow-store" | "no-lease" | "congested" | "slow-handler" | "unknown"} WaitReason
  */
 /** The reasons by their numbers in a heartbeat, starting at 1. @type {WaitReason[]} */
 export declare const WAIT_REASONS: WaitReason[];

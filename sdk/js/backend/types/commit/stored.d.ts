@@ -49,6 +49,7 @@ export declare class StoredRoom {
     /** @type {ReadonlyMap<string, number>} */
     get lastHandled(): ReadonlyMap<string, number>;
     get uncommitted(): boolean;
+    get hasUnsavedPosts(): boolean;
     /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
     get settled(): boolean;
     /** Whether the store lacks a part of the newest checkpoint. */

@@ -26,8 +26,10 @@ export declare class TickMeter {
 /** Counts the exceptions after which a room has kept running, and keeps the handler and the time of the last one. */
 export declare class SurvivedErrors {
     #private;
-    /** @param {TracedHandler} handler */
-    add(handler: TracedHandler): void;
+    /** The tracked function that threw the last exception, or "". */
+    lastFunction: string;
+    /** @param {TracedHandler} handler @param {string} [source] */
+    add(handler: TracedHandler, source?: string): void;
     /** Returns the number of exceptions, the handler of the last one, and its age in microseconds. @param {number} now */
     measure(now: number): number[];
 }

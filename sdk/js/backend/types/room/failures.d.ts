@@ -1,4 +1,6 @@
 import { SurvivedErrors } from "./activity.js";
+import { FailureStreaks } from "./streaks.js";
+import { TrackedFunctions } from "./tracked.js";
 import type { Session } from "../api.js";
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "../router.js";
@@ -16,6 +18,10 @@ export type Failure<SessionData = any> = {
  */
 export declare class Failures {
     #private;
+    /** @type {FailureStreaks} */
+    streaks: FailureStreaks;
+    /** @type {TrackedFunctions} */
+    functions: TrackedFunctions;
     survived: SurvivedErrors;
     /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
     excused: boolean;
@@ -27,6 +33,8 @@ export declare class Failures {
      * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
      */
     call<T>(handler: Handler, call: () => T, session?: Session): T;
+    /** Counts an exception after which the room keeps running. @param {Failure["handler"]} handler @param {unknown} error */
+    countSurvived(handler: Failure["handler"], error: unknown): void;
     /**
      * Sets `#interrupted` after a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a
      * store, a reload loses the state, so the flag stays unset if there is a handler `error` to decide.

@@ -13,6 +13,11 @@ declare class UnclaimedError extends CloseError {
  * @param {string} id @param {string} [text]
  */
 export declare const nameOf: (id: string, text?: string) => string;
+/**
+ * Reports whether an ID such as "lobby" is too short to be a likely hash of another name. About 1 in 2,500 hashes matches.
+ * @param {string} id
+ */
+export declare const isShortName: (id: string) => boolean;
 /** Gives a nameless room the name of one of its callers, and resolves the conflict if that name selects another kind of room. */
 export declare class RoomNaming {
     #private;
@@ -39,5 +44,7 @@ export declare class RoomNaming {
      * @param {string} name @param {number} [code]
      */
     refuse(name: string, code?: number): UnclaimedError;
+    /** Warns that a room which `Expiry.mayBlockKind` keeps out of the store cannot send its posts. */
+    warnOfHeldPosts(): void;
 }
 export {};

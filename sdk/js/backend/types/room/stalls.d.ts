@@ -2,21 +2,23 @@ import type { Log } from "../backend.js";
 import type { Lease } from "../tunnel/lease.js";
 import type { RoomState } from "./room.js";
 import type { Tunnel } from "../tunnel/tunnel.js";
-/** The code that clients get for each reason why the SDK, not a handler, has stalled their room. */
+/** The code that clients get for each reason why their room is stalled. */
 declare const REASONS: {
     moving: number;
     loading: number;
     "slow-store": number;
     "no-lease": number;
     congested: number;
+    "slow-handler": number;
 };
 export type Cause = {
     reason: keyof typeof REASONS;
     text: string;
+    detail?: string;
 };
 /**
- * Something other than its own handlers that can stop a room. `text` is for the log and for operators, and has at most 123 bytes.
- * @typedef {{ reason: keyof typeof REASONS, text: string }} Cause
+ * Something that can stop a room. `text` is for the log. The node gets `detail`, or else `text`, in at most 123 bytes.
+ * @typedef {{ reason: keyof typeof REASONS, text: string, detail?: string }} Cause
  */
 /** @satisfies {Record<string, Cause>} */
 export declare const CAUSES: {
@@ -69,8 +71,8 @@ export type Stall = {
  * @typedef {{ since: number, causes: Cause[], told?: Cause, toldOn?: Tunnel }} Stall
  */
 /**
- * Tracks which rooms are stalled by the SDK, and reports long stalls to the log and the node. Every wait in a room's tasks, except in a
- * handler's own code, must be wrapped in `during`.
+ * Tracks which rooms are stalled by the SDK or a tracked function, and reports long stalls to the log and the node. Every wait in a room's
+ * tasks, except in a handler's own code, must be wrapped in `during`.
  */
 export declare class Stalls {
     #private;

@@ -17,6 +17,8 @@ export declare class RoomTrace {
     #private;
     /** Whether the room must call `begin` before each handler. An alarm needs the call in any case. */
     on: boolean;
+    /** The tracked function whose exception has made the load fail, or "". */
+    failedFunction: string;
     /** @param {RoomState} room */
     constructor(room: RoomState);
     /** @param {Required<Frame>} frame */

@@ -8,6 +8,7 @@ export declare class Presence {
     /**
      * Runs the room's `join` and takes a session's user online, unless the user is online already. In a missing room, the session waits for
      * `create` instead. Throws a CloseError if the session has no user, or the room is being deleted or refuses the user.
+     * A refusal is only final once every absent user has reconnected or left.
      * @param {Session} session
      */
     join(session: Session): Promise<void>;

@@ -90,8 +90,8 @@ export interface Snapshot<Shown = any> {
     /** The user's view. It is undefined until she has joined. */
     readonly state: Shown | undefined;
     readonly status: Status;
-    /** Why the room handles no calls just now, although the page is connected. */
-    readonly waiting: WaitReason | undefined;
+    /** Why the room handles no calls just now, although the page is connected. It is "view-failed" while the user's view throws. */
+    readonly waiting: WaitReason | "view-failed" | undefined;
     /** Why the status is "closed", unless the page has closed the room itself. It is a `Refusal` if the room has turned the user away. */
     readonly error: Error | undefined;
 }

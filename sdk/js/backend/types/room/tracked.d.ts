@@ -1,0 +1,19 @@
+import type { RoomState } from "./room.js";
+import type { Stalls } from "./stalls.js";
+import type { FailureStreaks } from "./streaks.js";
+export type PendingCall = {
+    name: string;
+    since: number;
+    endStall?: () => void;
+};
+/** @typedef {{ name: string, since: number, endStall?: () => void }} PendingCall */
+/** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
+export declare class TrackedFunctions {
+    #private;
+    /** @param {RoomState} room @param {Stalls} stalls @param {FailureStreaks} streaks */
+    constructor(room: RoomState, stalls: Stalls, streaks: FailureStreaks);
+    /** @template T @param {string} name @param {() => T} action @returns {T} */
+    track<T>(name: string, action: () => T): T;
+    /** Returns the name of the tracked function that threw an error, if any. @param {unknown} error */
+    sourceOf(error: unknown): string | undefined;
+}
