@@ -28,7 +28,7 @@ type failureStreak struct {
 	last    time.Time
 }
 
-func (s failureStreak) isExpired() bool { return time.Since(s.last) >= wire.FailingTTL }
+func (s failureStreak) isExpired() bool { return time.Since(s.last) >= tunnel.FailingTTL }
 
 func (s failureStreak) isFailing() bool { return s.count >= minStreak && !s.isExpired() }
 

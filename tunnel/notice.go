@@ -44,6 +44,9 @@ func (n Measured) asTrace() Trace {
 	return t
 }
 
+// FailingTTL is how long a Failing notice lasts after the function's last failure.
+const FailingTTL = 10 * time.Minute
+
 // Failing is a backend's notice that a function of a running room keeps failing, or that the room has recovered.
 type Failing struct {
 	Room     wire.RoomID

@@ -2,12 +2,8 @@ package wire
 
 import (
 	"strings"
-	"time"
 	"unicode"
 )
-
-// FailingTTL is how long a TraceFailing report lasts after the function's last failure.
-const FailingTTL = 10 * time.Minute
 
 const maxFunctionName = 100 // bytes
 

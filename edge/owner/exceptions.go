@@ -6,6 +6,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -19,7 +20,7 @@ type Exception struct {
 	gen wire.Gen // of the tunnel that carried the report
 }
 
-// exceptionReports keeps each room's Exception for wire.FailingTTL. It is safe for concurrent use.
+// exceptionReports keeps each room's Exception for tunnel.FailingTTL. It is safe for concurrent use.
 type exceptionReports struct {
 	mu    sync.Mutex // makes the replacement of a report atomic
 	rooms env.Expiring[room.Key, Exception]
@@ -41,7 +42,7 @@ func (r *exceptionReports) set(from *backendConn, id wire.RoomID, e Exception) {
 	defer r.mu.Unlock()
 	r.rooms.Take(from.key(id))
 	if e.IsFatal || e.Function != "" {
-		r.rooms.Add(from.key(id), e, wire.FailingTTL-time.Since(e.At))
+		r.rooms.Add(from.key(id), e, tunnel.FailingTTL-time.Since(e.At))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -36,7 +37,7 @@ func (h *describer) describeFailure(app wire.AppID, id wire.RoomID) *admin.RoomF
 	return &admin.RoomFailure{Step: exception.Function, Function: exception.Function, Time: exception.At.UTC()}
 }
 
-// brokenRooms returns up to limit rooms of this node's backends that hang or have been failing within wire.FailingTTL, ordered by room
+// brokenRooms returns up to limit rooms of this node's backends that hang or have been failing within tunnel.FailingTTL, ordered by room
 // ID. A nil app selects all apps.
 func (h *describer) brokenRooms(app *wire.AppID, limit int) (notes []roomNote) {
 	byID := func(a, b room.Key) int { return cmp.Compare(a.ID, b.ID) }
@@ -56,7 +57,7 @@ func (h *describer) brokenRooms(app *wire.AppID, limit int) (notes []roomNote) {
 }
 
 func (n roomNote) isFailing() bool {
-	return n.Failing != nil && time.Since(n.Failing.Time) < wire.FailingTTL
+	return n.Failing != nil && time.Since(n.Failing.Time) < tunnel.FailingTTL
 }
 
 func (n roomNote) isHung() bool { return n.Waiting != nil && n.Waiting.Function != "" }
