@@ -5,7 +5,8 @@ import { backendLink, count, formatNumber, formatValue, table, timestamp } from 
 
 /**
  * @typedef {{ intervalMillis: number, perSecond?: number, busyMillis?: number }} Ticks admin.RoomTicks
- * @typedef {{ ticks?: Ticks, survivedErrors: number, lastHandler?: string, lastErrorAt?: string }} Activity admin.RoomActivity
+ * @typedef {{ ticks?: Ticks, survivedErrors: number, lastHandler?: string, lastFunction?: string, lastErrorAt?: string }} Activity
+ *   admin.RoomActivity
  * @typedef {{ backendName: string, failedHandler?: string, failedAt?: string, end?: string }} Assignment
  * @typedef {{ handler?: string, time?: string, backendName: string, outcome: string }} RoomError
  */
@@ -46,12 +47,19 @@ function interruptions(assignments) {
   });
 }
 
-/** @param {{ totalSessions: number, activity?: Activity }} why @param {Assignment[]} assignments */
-export function activityFigures({ totalSessions, activity }, assignments) {
+/** Counts distinct users, unless the list of sessions is truncated. @param {{ user: string }[]} sessions @param {number} total */
+function playerFigure(sessions, total) {
+  if (sessions.length < total) return figure("Connections", formatNumber(total), "open now");
+  const users = new Set(sessions.map((session) => session.user || session));
+  return figure("Players", formatNumber(users.size), `with ${count(total, "connection")}`);
+}
+
+/** @param {{ sessions: { user: string }[], totalSessions: number, activity?: Activity }} why @param {Assignment[]} assignments */
+export function activityFigures({ sessions, totalSessions, activity }, assignments) {
   const survived = activity?.survivedErrors ?? 0, fatal = interruptions(assignments).length;
   const parts = [fatal > 0 && `${formatNumber(fatal)} stopped the room`, survived > 0 && `${formatNumber(survived)} survived`].filter(Boolean);
   return [
-    figure("Players", formatNumber(totalSessions), "connected now"),
+    playerFigure(sessions, totalSessions),
     tickFigures(activity),
     figure("Errors", formatNumber(survived + fatal), parts.join(", ") || "none is reported", survived + fatal > 0),
   ];
@@ -62,7 +70,7 @@ export function errorSection(app, { room, activity }, assignments) {
   const errors = interruptions(assignments);
   if (activity?.survivedErrors) {
     const outcome = `The room went on. It has survived ${count(activity.survivedErrors, "error")} since it was loaded.`;
-    errors.unshift({ handler: activity.lastHandler, time: activity.lastErrorAt, backendName: room.backendName, outcome });
+    errors.unshift({ handler: activity.lastFunction ?? activity.lastHandler, time: activity.lastErrorAt, backendName: room.backendName, outcome });
   }
 
   return errors.length > 0 && h("section.errors",
