@@ -113,5 +113,10 @@ export async function advance(time) {
   }
 }
 
+/** Moves the clocks without firing timers, as code that blocks the thread does. @param {number} ms */
+export function block(ms) {
+  now += ms;
+}
+
 /** Returns the time at which the process needs the next call of `advance`. */
 export const nextDue = () => Math.min(now + IDLE_MS, ...timers.keys());

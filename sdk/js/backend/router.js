@@ -11,6 +11,7 @@ import { ASK_CHECK, answerCheck } from "./room/rollout.js";
 import { TunnelFetches } from "./requests/room-fetch.js";
 import { nameOf } from "./room/name.js";
 import { RoomState } from "./room/room.js";
+import { FairShare } from "./pacing/fair-share.js";
 import { CAUSES, Stalls } from "./room/stalls.js";
 import { logPostponement } from "./room/trace.js";
 import { Uplink } from "./tunnel/uplink.js";
@@ -57,6 +58,7 @@ export class Router {
     /** Handlers start only while the lease is held. */
     this.lease = new Lease(limits.grace, (change) => logGraceChange(log, change));
     this.stalls = new Stalls(log);
+    this.fairShare = new FairShare(this.stalls);
     /** A store that fails does so for all rooms. */
     this.rejectedCommits = new LimitedWarning(LOG_INTERVAL_MS);
     /** Many rooms may post to a target that fails. */

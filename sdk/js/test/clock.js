@@ -7,7 +7,7 @@ beforeEach(() => reset(1_800_000_000_000, 1));
 
 /** Lets time pass until the condition is true, which it checks whenever the process is idle. */
 export async function until(condition) {
-  for (const deadline = Date.now() + 60_000; ; await advance(nextDue())) {
+  for (const deadline = Date.now() + 60_000; ; await advance(Math.max(nextDue(), Date.now()))) {
     await idle();
     if (condition()) return;
     if (nextDue() > deadline) throw new Error(`timed out waiting for ${condition}`);

@@ -232,7 +232,8 @@ export class RoomRequests {
 
   /** @param {Exchange} exchange @param {Caller} caller */
   async #run(exchange, caller) {
-    const room = this.#room;
+    const room = this.#room, { fairShare } = this.#router, payer = caller.server ? "" : caller.user;
+    if (fairShare.delayFor(payer)) await fairShare.wait(payer, room);
     if (room.trace.on) await room.trace.begin("request", { index: exchange.id });
     if (!this.#mayBegin(exchange)) return;
 
@@ -240,6 +241,7 @@ export class RoomRequests {
     const refusal = this.#refusal(exchange.head);
     if (refusal) return exchange.prepare(refusal).send();
 
+    if (payer) fairShare.charge(payer, room);
     const reply = await this.#respond(exchange, caller);
     if (reply) this.#sendAfterCommit(exchange.prepare(reply));
     else exchange.prepare(failedReply()).send();
@@ -387,7 +389,7 @@ export class RoomRequests {
     const goesOn = await failures.report("request", error);
     if (goesOn) return true;
     failures.log("request", error);
-    failures.survived.add("request");
+    failures.countSurvived("request", error);
     return false;
   }
 }

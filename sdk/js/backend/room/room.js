@@ -174,6 +174,7 @@ export class RoomState {
       if (this.commits?.behind) await this.commits.catchUp();
       if (this.stored?.checkpointDue || this.requests.isKeyed(task) || this.expiry.isNew) this.before = await this.stored?.tryCheckpoint();
       while (this.paused) await this.awaitLease();
+      this.#router.fairShare.noteTask(this);
       await task();
       this.trace.end();
       this.#heartbeatsInTask = 0;

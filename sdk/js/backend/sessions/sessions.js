@@ -153,7 +153,8 @@ export class RoomSessions {
 
   /** @param {Channel} channel @param {boolean} resumed */
   async #join(channel, resumed) {
-    const { session } = channel, previous = this.#ended.get(session.key), { naming } = this.#room;
+    const { session } = channel, previous = this.#ended.get(session.key), { naming } = this.#room, { fairShare } = this.#router;
+    if (fairShare.delayFor(payerOf(session))) await fairShare.wait(payerOf(session), this.#room);
     const refusal = naming.conflicts(session.roomName) ? await naming.resolveConflict(session.roomName) : undefined;
     if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", { sender: session.key });
     if (!this.#isCurrent(channel) || session.joined) return;
@@ -175,6 +176,7 @@ export class RoomSessions {
     this.present.set(session.api, session);
     session.connected = true;
 
+    fairShare.charge(payerOf(session), this.#room);
     try {
       await this.#room.failures.call("join", () => this.#room.handlers.join?.(this.#room.api, session.api), session.api);
     } catch (error) {
@@ -238,8 +240,9 @@ export class RoomSessions {
    * @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable
    */
   async #handleMessage(channel, message, seq) {
-    const { session } = channel, { trace, stored } = this.#room;
+    const { session } = channel, { trace, stored } = this.#room, { fairShare } = this.#router;
     if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
+    if (fairShare.delayFor(payerOf(session))) await fairShare.wait(payerOf(session), this.#room);
 
     const skipped = trace.skips(session.key, seq);
     const announcing = trace.on && !skipped && trace.begin("message", { sender: session.key, index: seq }, session.resumed);
@@ -249,6 +252,7 @@ export class RoomSessions {
     const shouldRun = stored ? stored.recordMessage(session, seq) : !seq || seq > session.lastHandled;
     const isNew = shouldRun && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
+    fairShare.charge(payerOf(session), this.#room);
     const running = isNew ? this.#callMessage(session, message, seq) : undefined;
     const closeError = running && await running;
     if (running && this.#room.failures.excused) return; // the reloaded room gets the message again
@@ -533,3 +537,6 @@ export class RoomSessions {
     }
   }
 }
+
+/** Returns who is charged for a session's CPU time. @param {SessionState} session */
+const payerOf = (session) => session.api.user || session.key;

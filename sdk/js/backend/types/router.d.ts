@@ -3,6 +3,7 @@ import { LimitedWarning } from "./pacing/limited-warning.js";
 import { StoreMonitor } from "./commit/monitor.js";
 import { Retries } from "./room/retries.js";
 import { RoomState } from "./room/room.js";
+import { FairShare } from "./pacing/fair-share.js";
 import { Stalls } from "./room/stalls.js";
 import type { Frame } from "./codec.js";
 import type { Log } from "./backend.js";
@@ -32,6 +33,7 @@ export declare class Router {
     /** Handlers start only while the lease is held. */
     lease: Lease;
     stalls: Stalls;
+    fairShare: FairShare;
     /** A store that fails does so for all rooms. */
     rejectedCommits: LimitedWarning;
     /** Many rooms may post to a target that fails. */

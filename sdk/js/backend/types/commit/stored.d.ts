@@ -49,6 +49,10 @@ export declare class StoredRoom {
     /** @type {ReadonlyMap<string, number>} */
     get lastHandled(): ReadonlyMap<string, number>;
     get uncommitted(): boolean;
+    /** Whether `room.storeWhen` is keeping the room out of the store. */
+    get isDeferred(): boolean;
+    /** @param {() => boolean} condition */
+    storeWhen(condition: () => boolean): boolean;
     get hasUnsavedPosts(): boolean;
     /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
     get settled(): boolean;

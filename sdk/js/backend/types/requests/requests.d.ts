@@ -1,3 +1,4 @@
+import { Bypass } from "./bypass.js";
 import { Exchange } from "./exchange.js";
 import { PostReceiver } from "../posts/receiver.js";
 import type { Frame } from "../codec.js";
@@ -34,6 +35,8 @@ export declare class RoomRequests {
     #private;
     /** @type {PostReceiver} */
     posts: PostReceiver;
+    /** @type {Bypass} */
+    bypass: Bypass;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /** The number of open requests. */

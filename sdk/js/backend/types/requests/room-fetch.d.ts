@@ -1,8 +1,10 @@
 import type { Frame } from "../codec.js";
 import type { RoomState } from "../room/room.js";
+import type { Caller } from "./requests.js";
 import type { Tunnel } from "../tunnel/tunnel.js";
 export type FetchOptions = RequestInit & {
     timeout?: number;
+    whileWaiting?: (request: Request, caller: Caller) => Response | Promise<Response>;
 };
 /**
  * Implements `room.fetch`: it sends an HTTP request through the tunnel to the room `target`, and returns the whole response. It rejects,

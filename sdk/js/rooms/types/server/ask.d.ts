@@ -1,6 +1,7 @@
-import type { Caller, Room } from "@trunkline/backend";
+import type { Caller } from "@trunkline/backend";
 import type { Host } from "./host.js";
-/** @param {Room} room @param {string} target @param {string} question */
-export declare function askRoom(room: Room, target: string, question: string): Promise<unknown>;
-/** @param {Host} host @param {Request} request @param {Caller} caller */
-export declare function answer(host: Host, request: Request, caller: Caller): Promise<Response>;
+import type { Moment, Run } from "./run.js";
+/** @param {Host} host @param {string} target @param {string} question @param {Run} run */
+export declare function askRoom(host: Host, target: string, question: string, run: Run): Promise<unknown>;
+/** @param {Host} host @param {Request} request @param {Caller} caller @param {Moment} [moment] the current one by default */
+export declare function answer(host: Host, request: Request, caller: Caller, moment?: Moment): Promise<Response>;

@@ -3,18 +3,29 @@ import { Host } from "./host.js";
 import { Presence } from "./presence.js";
 import type { Handlers, Options } from "@trunkline/backend";
 import type { RoomClass } from "../shared/types.js";
+import type { ErrorContext } from "./reporter.js";
 export type Rooms = Record<string, RoomClass | Handlers>;
 export type Loaded = {
     host: Host;
     presence: Presence;
     alarm: Alarm;
 };
+export type RoomOptions = {
+    /**
+     * the milliseconds after which an async function fails, and changes nothing. There is no limit by default
+     */
+    functionTimeout?: number;
+    /**
+     * receives each exception of a typed room, for an error tracker
+     */
+    onError?: (error: unknown, context: ErrorContext) => unknown;
+};
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter">} [options] those that `serve` gets
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & RoomOptions} [options] the first three as `serve` gets them
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter }?: Pick<Options, "rejoinWait" | "releaseAfter">): {
+export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter, log, functionTimeout, onError }?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & RoomOptions): {
     kinds: Record<string, Handlers>;
 };

@@ -2,16 +2,12 @@ import { Publisher } from "./publisher.js";
 import { RoomRecord } from "./record.js";
 import type { Room } from "@trunkline/backend";
 import type { Outcome } from "../shared/protocol.js";
-import type { Kind } from "./kind.js";
+import type { Instance, Kind } from "./kind.js";
 import type { Change } from "./publisher.js";
-import type { Caller } from "./run.js";
-export type Step = {
-    /**
-     * the function's name. `create` and the functions in WITHOUT_CALLER have rules of their own
-     */
-    name: string;
+import type { Reporter } from "./reporter.js";
+import type { Invocation, Moment } from "./run.js";
+export type Action = {
     action: () => unknown;
-    caller?: Caller;
     /**
      * replaces the room's list if the function succeeds
      */
@@ -20,32 +16,43 @@ export type Step = {
      * whether the caller gets the result
      */
     returns?: boolean;
-    access?: "read" | "write";
+    /**
+     * what a read-only function sees instead of the current room
+     */
+    moment?: Moment;
+};
+export type Step = Invocation & Action;
+export type Settings = {
+    rejoinWait: number;
+    functionTimeout?: number;
+    reporter: Reporter;
 };
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export declare class Host {
     #private;
     kind: Kind;
     room: Room<any, any>;
-    instance: import("./kind.js").Instance;
+    /** @type {Instance} */
+    instance: Instance;
     record: RoomRecord;
     publisher: Publisher;
     /**
      * Creates a room's object, its RoomRecord from the saved content, and its Publisher. It throws if the room cannot be loaded.
-     * @param {Kind} kind @param {Room} room @param {string} id
+     * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings
      */
-    constructor(kind: Kind, room: Room, id: string);
+    constructor(kind: Kind, room: Room, id: string, { functionTimeout, reporter }: Settings);
     /**
      * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
      * and both leave the room unchanged. In the functions of WITHOUT_CALLER, a thrown refusal counts as an exception.
      * @param {Step} step
      * @returns {Promise<Outcome>}
      */
-    run({ name, action, caller, online, returns, access }: Step): Promise<Outcome>;
+    run(step: Step): Promise<Outcome>;
     /**
      * Runs a function like `run`, but refuses it if the room is deleted or missing. A `create` that succeeds makes a missing room present
      * instead, and is refused if the room exists.
      * @param {Step} step
+     * @returns {Promise<Outcome>}
      */
     runIfPresent(step: Step): Promise<Outcome>;
     /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */

@@ -28,19 +28,31 @@ export type Seat = {
      */
     moment?: Moment;
     /**
+     * whether the page was told that its view throws
+     */
+    viewFailed?: boolean;
+    /**
      * the answers that the page gets with its next view
      */
     owed: Down;
 };
 export type Source = {
-    viewerOf(moment: Moment): Viewer;
-    report(error: unknown): void;
+    viewerOf: (moment: Moment) => Viewer;
+    /**
+     * runs one round of views, and reports its exception
+     */
+    watch: (showAll: () => void) => void;
 };
 /** Sends a room's pages their views, events and replies, but only committed ones. So a crash takes back nothing that a player has seen. */
 export declare class Publisher {
     #private;
-    /** @param {Room} room @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync @param {Source} source */
-    constructor(room: Room, identity: Pick<Down, "version" | "life">, source: Source);
+    /** The room as of its last commit. */
+    committed: Moment;
+    /**
+     * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+     * @param {Source} source
+     */
+    constructor(room: Room, loaded: Moment, identity: Pick<Down, "version" | "life">, source: Source);
     /**
      * Sends a change to the pages once it is committed, unless the room leaves this backend first. Call it in the handler that has made it.
      * @param {Change} change

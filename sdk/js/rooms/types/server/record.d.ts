@@ -28,6 +28,7 @@ export type Saved = {
     online: readonly string[];
     replies: SavedReplies;
 };
+export type Attempt = <T>(name: string, action: () => T) => T;
 /** All that a typed room saves: its state, phase, online users, replies and random `life` ID. The SDK keeps its alarm and its posts. */
 export declare class RoomRecord {
     #private;
@@ -41,8 +42,8 @@ export declare class RoomRecord {
     /**
      * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
      * release, and the room then stays in the store as it is.
-     * @param {Kind} kind @param {Instance} instance @param {Buffer} [content]
+     * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
      */
-    constructor(kind: Kind, { object, firstState }: Instance, content?: Buffer);
+    constructor(kind: Kind, { object, firstState }: Instance, content: Buffer | undefined, attempt: Attempt);
     encode(): string;
 }

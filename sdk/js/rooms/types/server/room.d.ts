@@ -65,7 +65,7 @@ export declare class Room {
     post(name: string, text: string): void;
     /**
      * Returns an object with the methods of another room. Calling one runs it there, where it may only read, and resolves with its result.
-     * This room stands still until the answer comes. A refusal is thrown.
+     * This room is blocked until the answer comes. A refusal is thrown.
      * @template R @param {RoomClass<R>} kind @param {string} [id]
      * @returns {Asks<R>}
      */
@@ -91,11 +91,18 @@ export declare function call<Result>(run: () => Result): Call<undefined, Result>
  */
 export declare class RoomEvent<Data> {
     /**
-     * Sends the event after the commit of the running function.
+     * Sends the event to all users, after the commit of the running function.
      * @param {Data} data
-     * @param {string} [user] its only receiver. By default, all users get it
+     * @param {string} [user] deprecated: use `sendTo`, which does not broadcast if the user is undefined
      */
     send(data: Data, user?: string): void;
+    /**
+     * Sends the event to one user, after the commit of the running function. It throws if `user` is not a user ID, such as undefined or "".
+     * A user who is offline misses the event.
+     * @param {string} user
+     * @param {Data} data
+     */
+    sendTo(user: string, data: Data): void;
 }
 /**
  * Declares an event, as in `said = event<string>()`.
@@ -112,7 +119,7 @@ export declare function event<Data = void>(): RoomEvent<Data>;
  */
 export declare function refuse<Code extends string>(code: Code, detail?: string): Refusal<Code>;
 /**
- * Returns a plain copy of a part of the state. In a function, the state is a proxy, which `console.log` and `structuredClone` cannot read.
+ * Returns a deep copy of a constant or a part of the state. In a function, the state is a proxy, which `structuredClone` cannot read.
  * @template T @param {T} value
  * @returns {T}
  */

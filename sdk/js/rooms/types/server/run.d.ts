@@ -1,3 +1,4 @@
+import { BuiltinWatch } from "./builtins.js";
 import type { Session } from "@trunkline/backend";
 import type { EventMessage } from "../shared/protocol.js";
 import type { RoomClass } from "../shared/types.js";
@@ -5,12 +6,24 @@ export type Moment = {
     state: object;
     online: readonly string[];
     alarmAt: number | null;
-    isDeleted: boolean;
+    phase: import("./record.js").Phase;
 };
 export type Caller = {
     user?: string;
     name?: string;
     from?: string;
+};
+export type Invocation = {
+    /**
+     * the function's name
+     */
+    name: string;
+    caller?: Caller;
+    access?: "read" | "write";
+    /**
+     * the length of the chain of asks that led to the function
+     */
+    depth?: number;
 };
 export type Emitted = {
     message: EventMessage;
@@ -20,11 +33,12 @@ export type Surroundings = {
     nameOf: (Class: RoomClass, id: string) => string;
     nameOfEvent: (event: object) => string;
     sessions: () => Session[];
-    ask: (target: string, question: string) => Promise<unknown>;
+    ask: (target: string, question: string, run: Run) => Promise<unknown>;
+    warn: (name: string, topic: string, text: string) => void;
     /**
      * returns a run without effect, for code that has outlived its function
      */
-    runAfterEnd: () => Run;
+    runAfterEnd: (ended?: Run) => Run;
 };
 /** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
@@ -36,20 +50,18 @@ export declare const adopt: (member: object, surroundings: Surroundings) => unde
 export declare function runOf(member: object): Run;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
-/**
- * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless the state is a JSON object or array.
- * @param {unknown} state @param {object} [before] @returns {object}
- */
-export declare function seal(state: unknown, before?: object): object;
 /** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
 export declare function encodeUse(method: string, args: unknown[]): string;
 /** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
 export declare class Run {
     #private;
+    name: string;
+    depth: number;
     surroundings: Surroundings;
     online: readonly string[];
     alarmAt: number | null;
     hasEnded: boolean;
+    hasTimedOut: boolean;
     hasReadCaller: boolean;
     isDeleting: boolean;
     /** The code of the last call of `refuse`. @type {string | undefined} */
@@ -61,8 +73,9 @@ export declare class Run {
     }[];
     /** @type {Emitted[]} */
     events: Emitted[];
-    /** @param {Surroundings} surroundings @param {Moment} moment @param {Caller} caller @param {"read" | "write"} access */
-    constructor(surroundings: Surroundings, { state, online, alarmAt }: Moment, caller: Caller, access: "read" | "write");
+    builtins: BuiltinWatch;
+    /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
+    constructor(surroundings: Surroundings, { state, online, alarmAt }: Moment, { name, caller, access, depth }: Invocation);
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
@@ -81,9 +94,12 @@ export declare class Run {
     /** @param {object} event @param {unknown} data @param {string | undefined} user */
     emit(event: object, data: unknown, user: string | undefined): void;
     delete(): void;
-    /**
-     * Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state.
-     * The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process.
-     */
+    /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
+    warn(topic: string, text: string): void;
+    /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
     finishState(): object;
+    /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
+    explain(error: unknown): unknown;
+    /** @param {PromiseLike<unknown>} [running] the function's promise, if it has timed out */
+    end(running?: PromiseLike<unknown>): void;
 }

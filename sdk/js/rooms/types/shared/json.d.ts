@@ -1,7 +1,11 @@
 /** @param {any} value @returns {value is Record<string, any>} */
 export declare function isRecord(value: any): value is Record<string, any>;
+/** @param {unknown} value @returns {value is object} */
+export declare const isContainer: (value: unknown) => value is object;
 /** Copies an array before a loop. V8 copies a frozen array much faster than it reads one item by item. @param {unknown[]} array */
 export declare const thaw: (array: unknown[]) => unknown[];
+/** Formats one step of a path. @param {string | number} key */
+export declare const step: (key: string | number) => string;
 /**
  * Returns `root`, or throws a TypeError with the path of the first part that JSON cannot hold. A property or `root` may be undefined.
  * @template T

@@ -24,6 +24,7 @@ export type Outcome = {
     refused?: string;
     detail?: string;
     failed?: true;
+    timedOut?: true;
 };
 export type Reply = Outcome & {
     n: number;
@@ -46,6 +47,10 @@ export type Down = {
      * the room has deleted itself, and runs no further call. The page should leave
      */
     deleted?: true;
+    /**
+     * whether the user's view throws. It holds until the next such field or the answer to a sync
+     */
+    viewFailed?: boolean;
     /**
      * replaces the page's view
      */
@@ -71,7 +76,7 @@ export type Down = {
  */
 /**
  * How a room's function has ended: with a value, with a refusal's code and detail, or as failed. A result of undefined leaves it empty.
- * @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true }} Outcome
+ * @typedef {{ value?: unknown, refused?: string, detail?: string, failed?: true, timedOut?: true }} Outcome
  */
 /** @typedef {Outcome & { n: number }} Reply */
 /** @typedef {[name: string, data?: unknown]} EventMessage */
@@ -82,6 +87,7 @@ export type Down = {
  * @property {number} [version] of the room's kind, in the answer to a sync
  * @property {string} [life] distinguishes the room from others that have had its name, in the answer to a sync
  * @property {true} [deleted] the room has deleted itself, and runs no further call. The page should leave
+ * @property {boolean} [viewFailed] whether the user's view throws. It holds until the next such field or the answer to a sync
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
  * @property {EventMessage[]} [events]
