@@ -24,7 +24,8 @@ type Failure struct {
 	Room        string `json:"room,omitempty"` // empty if a whole backend has failed
 	Name        string `json:"name,omitempty"`
 	BackendName string `json:"backendName"`
-	Handler     string `json:"handler,omitempty"` // like admin.Assignment.FailedHandler
+	Handler     string `json:"handler,omitempty"`  // like admin.Assignment.FailedHandler
+	Function    string `json:"function,omitempty"` // like admin.RoomActivity.LastFunction; it has no effect on the verdict
 	Reason      string `json:"reason,omitempty"`
 }
 
@@ -35,6 +36,8 @@ func (f *Failure) Error() string {
 		return fmt.Sprintf("backend %q has failed: %s", f.BackendName, f.Reason)
 	case f.Handler == "":
 		return fmt.Sprintf("room %s has failed on backend %q: %s", room, f.BackendName, f.Reason)
+	case f.Function != "":
+		return fmt.Sprintf("%s (handler %q) of room %s has failed on backend %q, whose log has the error", f.Function, f.Handler, room, f.BackendName)
 	case f.Handler == "every":
 		return fmt.Sprintf(`the tick (handler "every") of room %s has failed on backend %q, whose log has the error`, room, f.BackendName)
 	}

@@ -25,3 +25,10 @@ func TestOnlyARecentFailureExcusesARoom(t *testing.T) {
 		}
 	}
 }
+
+func TestFailureNamesTheFunction(t *testing.T) {
+	failure := Failure{Room: "7", BackendName: "new", Handler: "do", Function: "match.view"}
+	if got := failure.Error(); got != `match.view (handler "do") of room 7 has failed on backend "new", whose log has the error` {
+		t.Error(got)
+	}
+}

@@ -154,7 +154,7 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 		}
 		hasLeft := why.Room.Epoch != s.epoch || !isPlaced(why.Room)
 		if handler := cmp.Or(s.failedHandler(why), result.FailedHandler); handler != "" {
-			return false, t.fail(ctx, s, handler)
+			return false, t.fail(ctx, s, handler, why)
 		}
 
 		switch {
@@ -163,7 +163,7 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 		case result.Outcome == admin.CheckRunning:
 			return true, nil
 		case result.Outcome != "" && result.Outcome != admin.CheckLeaving && !s.loaded:
-			return false, t.fail(ctx, s, "load")
+			return false, t.fail(ctx, s, "load", why)
 		case result.Outcome != "" && time.Now().After(deadline):
 			return false, nil
 		case result.Outcome != "": // the table has yet to show the room's release
@@ -215,8 +215,11 @@ func (s *stay) failedHandler(why admin.RoomExplanation) string {
 	return a.FailedHandler
 }
 
-func (t *trials) fail(ctx context.Context, s *stay, handler string) error {
+func (t *trials) fail(ctx context.Context, s *stay, handler string, why admin.RoomExplanation) error {
 	failure := &Failure{Room: s.room, Name: s.name, BackendName: s.backend.BackendName, Handler: handler}
+	if why.Room.Epoch == s.epoch && why.Activity != nil && why.Activity.LastHandler == handler {
+		failure.Function = why.Activity.LastFunction
+	}
 	if s.moved {
 		return t.judge.weigh(ctx, failure, s.epoch)
 	}
