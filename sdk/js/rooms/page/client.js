@@ -55,6 +55,7 @@ function wholeURL(node) {
  */
 export async function connect(options = {}) {
   const { version, nickname, remember = "document" in globalThis, token: given } = options, address = locate(options);
+  const scope = `${address.nodes} ${address.app}`; // before `auto` extends its list
   const first = typeof given === "function" ? await given(false) : given ?? await logIn({ ...address, nickname, remember });
   const token = given ?? (remember ? undefined : first); // the client renews a remembered login
 
@@ -65,7 +66,7 @@ export async function connect(options = {}) {
     forwardEvents(session, link, name);
     return session;
   };
-  return gameOf({ user: userOf(first), version, dial });
+  return gameOf({ user: userOf(first), version, scope, dial });
 }
 
 /**

@@ -3,49 +3,70 @@
 
 import { nameOf } from "../shared/protocol.js";
 import { Link } from "./link.js";
+import { LinkPool } from "./pool.js";
 /** @import { Dial, Expectation } from "./link.js" */
 
-/**
- * Maps a kind's function, such as `game.match`, to a function that makes a new, unshared Link to the room with a given ID.
- * @type {WeakMap<object, (id: string) => Link>}
- */
-export const linkMakers = new WeakMap();
+/** Maps a kind's function, such as `game.match`, to the links that its hooks share. @type {WeakMap<object, LinkPool>} */
+export const pools = new WeakMap();
+
+/** The proxies' prototype. Vue's `reactive` skips objects with a tag, and Svelte's `$state` skips those with a custom prototype. */
+const OPAQUE = { [Symbol.toStringTag]: "Trunkline" };
+/** The properties that promises, JSON and Vue probe on any object. */
+const PROBED = /^(then$|toJSON$|__v_)/;
 
 /**
- * Returns a proxy of `known` that creates and caches a value for every other property name, except `then` and `toJSON`.
+ * Returns a proxy of `known` that creates and caches a value for every other property name, except those that libraries probe.
  * @param {object} known
  * @param {(name: string) => unknown} make is called once for each name, unless `made` has it
  * @param {Map<string, unknown>} [made]
  * @returns {any}
  */
-export const withAnyName = (known, make, made = new Map()) => new Proxy(known, {
+export const withAnyName = (known, make, made = new Map()) => new Proxy(Object.setPrototypeOf(known, OPAQUE), {
   get(_, name) {
-    if (typeof name !== "string" || name in known || name === "then" || name === "toJSON") return Reflect.get(known, name);
+    if (typeof name !== "string" || name in known || PROBED.test(name)) return Reflect.get(known, name);
     if (!made.has(name)) made.set(name, make(name));
     return made.get(name);
   },
 });
 
+/**
+ * Reports whether a listener is an inline arrow function with a parameter, which is what Svelte 4 and 5 pass to a store. Other listeners,
+ * such as a promise's `resolve` or a named function with an optional parameter, expect neither an immediate call nor an argument.
+ * @param {Function} listener
+ */
+const expectsValue = (listener) => listener.length > 0 && !listener.name && !/^\s*function\b/.test(String(listener));
+
 /** @param {Link} link @param {(link: Link, name: string, input: unknown) => Promise<unknown>} call */
-const handleOf = (link, call) => withAnyName({
-  get state() { return link.snapshot.state; },
-  get status() { return link.snapshot.status; },
-  get waiting() { return link.snapshot.waiting; },
-  get error() { return link.snapshot.error; },
-  get joined() { return link.joined; },
-  on: link.on.bind(link),
-  subscribe: (/** @type {() => void} */ listener) => link.on("", listener),
-  close: () => link.close(),
-}, (name) => (/** @type {unknown} */ input) => call(link, name, input));
+function handleOf(link, call) {
+  const on = link.on.bind(link);
+  const handle = withAnyName({
+    get state() { return link.snapshot.state; },
+    get status() { return link.snapshot.status; },
+    get waiting() { return link.snapshot.waiting; },
+    get error() { return link.snapshot.error; },
+    get joined() { return link.joined; },
+    on,
+    /** @param {(room?: unknown) => void} listener */
+    subscribe(listener) {
+      if (!expectsValue(listener)) return on("", listener);
+      const notify = () => listener(withAnyName({ ...link.snapshot }, (name) => handle[name])); // a new object, as `$derived` compares by identity
+      notify();
+      return on("", notify);
+    },
+    close: () => link.close(),
+  }, (name) => (/** @type {unknown} */ input) => call(link, name, input));
+  return handle;
+}
 
 /**
  * @param {object} how
  * @param {string} how.user
  * @param {number | undefined} how.version
+ * @param {string} [how.scope] identifies the cluster and the app
  * @param {(room: string) => Dial} how.dial
  * @param {(link: Link, name: string, input: unknown) => Promise<unknown>} [how.call]
  */
-export function gameOf({ user, version, dial, call = (link, name, input) => link.call(name, input) }) {
+export function gameOf({ user, version, scope, dial, call = (link, name, input) => link.call(name, input) }) {
   /** @type {Map<string, { link: Link, handle: unknown }>} */
   const rooms = new Map();
 
@@ -65,7 +86,7 @@ export function gameOf({ user, version, dial, call = (link, name, input) => link
       return handle;
     };
 
-    linkMakers.set(entrance, makeLink);
+    pools.set(entrance, new LinkPool(makeLink, expected, scope && JSON.stringify([scope, user, kind])));
     return entrance;
   }
 

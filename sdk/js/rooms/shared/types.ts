@@ -110,8 +110,11 @@ export type UsedRoom<R> = Calls<R> & Snapshot<View<R>> & {
 export type Handle<R> = UsedRoom<R> & {
   /** Resolves with the first view, and rejects if the user cannot join. */
   readonly joined: Promise<View<R>>;
-  /** Calls the listener whenever `state`, `status` or `waiting` has changed, until the returned function is called. */
-  subscribe(listener: () => void): () => void;
+  /**
+   * Calls the listener whenever `state`, `status` or `waiting` has changed, until the returned function is called. An inline arrow function
+   * with a parameter also runs immediately, and is the only kind of listener that receives the room. This makes the handle a Svelte store.
+   */
+  subscribe(listener: (() => void) | ((...room: UsedRoom<R>[]) => void)): () => void;
   /** Waits up to five seconds for the open calls, and leaves the room. */
   close(): Promise<void>;
 };

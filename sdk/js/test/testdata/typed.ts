@@ -85,6 +85,13 @@ export function useTurn() {
   return used.state?.turn.toFixed();
 }
 
+declare function valueOf<T>(store: { subscribe: (run: (value: T) => void) => () => void }): T; // how Svelte types `$table`
+valueOf(table).state?.turn.toFixed();
+table.subscribe((room) => room.state?.turn.toFixed());
+await new Promise<void>((resolve) => table.subscribe(resolve));
+export const stub: Pick<typeof table, "subscribe"> = { subscribe: (listener: () => void) => listener };
+export const inferredStub: Pick<typeof table, "subscribe"> = { subscribe: (listener) => () => listener() };
+
 const kit = await startGame({ after() {} }, rooms);
 (await kit.do("table", "1", (room) => room.state.turn)).toFixed();
 await kit.as("ann").table("1").play({ crad: 1 }); // error: 'crad' does not exist
