@@ -146,6 +146,11 @@ export class Room {
     return this.#current?.rtt ?? NaN;
   }
 
+  /** Keeps Vue from wrapping the room in a proxy, through which private fields are inaccessible. */
+  get [Symbol.toStringTag]() {
+    return "Room";
+  }
+
   /**
    * Calls `listener` at each event until the returned function is called.
    * @template {keyof Events} E @param {E} event @param {Events[E]} listener
@@ -159,6 +164,20 @@ export class Room {
     });
     listeners.add(listener);
     return () => listeners.delete(listener);
+  }
+
+  /**
+   * Calls `listener` immediately and whenever `status` or `waiting` changes, which makes the room a Svelte store.
+   * @param {(room: Room) => void} listener
+   * @returns {() => void}
+   */
+  subscribe(listener) {
+    const notify = () => listener(this), stopStatus = this.on("status", notify), stopWaiting = this.on("waiting", notify);
+    notify();
+    return () => {
+      stopStatus();
+      stopWaiting();
+    };
   }
 
   /**
