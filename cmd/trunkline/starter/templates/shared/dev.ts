@@ -1,10 +1,11 @@
 // Runs a Trunkline node, the backend and Vite. --port sets the page's port, --host opens the page to your network, and --inspect lets a
 // debugger attach to the backend. --lag, --jitter and --loss go to the node, which then simulates a bad network.
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, rmSync, watch } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { createServer } from "vite";
+import { type Plugin, build, createServer } from "vite";
 
 const flag = { type: "boolean" } as const;
 const text = { type: "string" } as const;
@@ -77,16 +78,56 @@ async function startVite() {
   return server.listen();
 }
 
+/** Returns a string that changes when a file or directory is written, replaced, created or deleted. */
+function versionOf(path: string) {
+  try {
+    const { ino, size, mtimeMs, ctimeMs } = statSync(path);
+    return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
+  } catch {
+    return "missing";
+  }
+}
+
+/** Returns the current version of everything in `server`, and of the files that the backend imports from elsewhere. */
+async function scanBackend() {
+  const versions = new Map<string, string>(), importDirectories = new Set<string>();
+  const track = (path: string) => void versions.set(path, versionOf(path));
+  const tracker: Plugin = {
+    name: "track-imports",
+    enforce: "pre",
+    load: track,
+    resolveId(source, importer) {
+      if (importer && source.startsWith(".")) importDirectories.add(dirname(join(importer, "..", source)));
+    },
+  };
+
+  try {
+    track("server");
+    for (const name of readdirSync("server", { recursive: true, encoding: "utf8" })) track(join("server", name));
+    await build({
+      configFile: false, envDir: false, logLevel: "silent", plugins: [tracker],
+      resolve: { tsconfigPaths: true }, build: { ssr: "server/main.ts", write: false },
+    });
+  } catch { // the backend reports the error itself, and the fix may be a new file or package
+    for (const path of [...importDirectories, "package.json"]) track(path);
+  }
+  return versions;
+}
+
 /**
- * Starts the backend, and restarts it after each edit in the folder `server`, and a second after each exit. If it fails within 3 s of its
- * start, only an edit restarts it.
+ * Starts the backend, and restarts it after each edit of its files, and a second after each exit. If it fails within 3 s of its start,
+ * only an edit restarts it. It polls, because `fs.watch` loses track of a file or directory that an editor or git replaces.
  */
 async function keepBackendRunning() {
   const args = [...inspect ? ["--inspect"] : [], "--import", "tsx", "server/main.ts"];
   let onEdit = () => {};
-  watch("server", { recursive: true }, () => onEdit());
+  let versions = new Map<string, string>();
+  setInterval(() => {
+    if ([...versions].some(([path, version]) => versionOf(path) !== version)) onEdit();
+  }, 200);
 
   for (;;) {
+    versions = await scanBackend();
     const started = Date.now();
     const child = spawn(process.execPath, args, { stdio: "inherit" });
     backend = child;
