@@ -1,6 +1,6 @@
 import { useRoom } from "@trunkline/rooms/react";
 import { useEffect, useSyncExternalStore } from "react";
-import { game, ignoreRefusal } from "./connection.ts";
+import { game, showFailure } from "./connection.ts";
 import { Match, Players } from "./Match.tsx";
 import { Notice } from "./Notice.tsx";
 
@@ -15,7 +15,7 @@ const matchInAddress = () => location.hash.match(/^#(\w{10})$/)?.[1] ?? "";
 /** Shows the lobby's list and a button that finds a match, beside the match in the URL. A user without a match takes its free seat. */
 export function App() {
   const id = useSyncExternalStore(onHashChange, matchInAddress);
-  const { state, status, error, find, sit } = useRoom(game.lobby);
+  const { state, status, waiting, error, find, sit } = useRoom(game.lobby);
 
   const matches = status === "outdated" ? undefined : state?.matches;
   const own = matches?.find(({ players }) => players.some(({ user }) => user === game.user));
@@ -24,10 +24,10 @@ export function App() {
   // A link to a match is an invitation, so a visitor without a match takes its free seat.
   const wantsSeat = !own && shown?.players.length === 1;
   useEffect(() => {
-    if (wantsSeat) sit(id).catch(ignoreRefusal);
+    if (wantsSeat) sit(id).catch(showFailure);
   }, [wantsSeat, id, sit]);
 
-  const goToMatch = async () => location.assign(`#${await find()}`);
+  const goToMatch = () => find().then((found) => location.assign(`#${found}`), showFailure);
   const findButton = (label: string) => <button className="find" disabled={status !== "connected"} onClick={goToMatch}>{label}</button>;
 
   function actionFor(match: NonNullable<typeof own>) {
@@ -39,7 +39,7 @@ export function App() {
     <nav>
       <h1>Four in a row</h1>
       {(!own || own !== shown) && findButton(own ? "Back to my match" : "Find me a match")}
-      <small>{matches ? `Matches: ${matches.length}` : <Notice status={status} error={error} />}</small>
+      <small>{matches && !waiting ? `Matches: ${matches.length}` : <Notice status={status} waiting={waiting} error={error} />}</small>
       {matches?.map((match) => <a key={match.id} href={`#${match.id}`} aria-current={match === shown}>
         <Players players={match.players} />
         <small>{actionFor(match)}</small>

@@ -1,7 +1,7 @@
 import { useRoom } from "@trunkline/rooms/react";
 import { type ReactNode, useEffect, useState } from "react";
 import { type Player, ROWS, cell, turnOf } from "../server/game.ts";
-import { game, ignoreRefusal } from "./connection.ts";
+import { game, showFailure } from "./connection.ts";
 import { Notice } from "./Notice.tsx";
 
 export function Players({ players }: { players: readonly Player[] }) {
@@ -15,8 +15,6 @@ export function Players({ players }: { players: readonly Player[] }) {
   });
 }
 
-const invitation = <small>To invite a friend, share this address.</small>;
-
 /** Counts a turn's seconds down from the backend's `timeLeft`. A deadline would not do, because the player's clock may be wrong. */
 function Clock({ seat, timeLeft }: { seat: number; timeLeft: number }) {
   const [seconds, setSeconds] = useState(Math.round(timeLeft / 1000));
@@ -28,11 +26,8 @@ function Clock({ seat, timeLeft }: { seat: number; timeLeft: number }) {
   return <time className={`seat${seat}`}>{Math.max(0, seconds)}<small>seconds</small></time>;
 }
 
-type BoardProps = {
-  state: { columns: readonly (readonly number[])[]; lastCell?: number; winningCells?: readonly number[] };
-  enabled: boolean;
-  onDrop: (column: number) => void;
-};
+type Position = { columns: readonly (readonly number[])[]; lastCell?: number; winningCells?: readonly number[] };
+type BoardProps = { state: Position; enabled: boolean; onDrop: (column: number) => void };
 
 /** Shows the board, with the last or the winning discs marked. Each column is a button that drops a disc into it. */
 function Board({ state, enabled, onDrop }: BoardProps) {
@@ -56,24 +51,23 @@ export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
     scrollTo(0, 0);
 
     // A reload may have lost the last move, so the page repeats it. The match refuses a move that it already has.
-    if (history.state?.move) drop(history.state.move).catch(ignoreRefusal);
+    if (history.state?.move) drop(history.state.move).catch(showFailure);
   }, [drop]);
 
-  if (!state || status === "outdated") return <h2><Notice status={status} error={error} /></h2>;
+  if (!state || status === "outdated") return <h2><Notice status={status} waiting={waiting} error={error} /></h2>;
 
   const dropInto = (column: number) => {
     const move = { column, moves: state.moves };
     history.replaceState({ move }, ""); // the history survives a reload, unlike an open call
-    drop(move).catch(ignoreRefusal);
+    drop(move).catch(showFailure);
   };
 
-  const { players, seat, result, timeLeft } = state;
-  const turn = turnOf(state);
+  const { players, seat, result, timeLeft } = state, turn = turnOf(state);
   const running = players.length === 2 && !result;
   const myTurn = running && turn === seat && status !== "closed";
 
   function title() {
-    if (waiting || status === "reconnecting") return "Waiting for the server…";
+    if (waiting || status === "reconnecting") return <Notice status={status} waiting={waiting} error={error} />;
     if (!running) return result ?? "Waiting for an opponent";
     return myTurn ? "Your turn" : `${players[turn].name}'s turn`;
   }
@@ -81,7 +75,7 @@ export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
   function clockOrNextStep() {
     if (running) return <Clock key={`${turn} ${timeLeft}`} seat={turn} timeLeft={timeLeft} />; // a new key restarts the clock
     if (seat < 0) return null; // a spectator has nothing to do
-    return result ? playAgain : invitation;
+    return result ? playAgain : <small>To invite a friend, share this address.</small>;
   }
 
   return <>

@@ -1,5 +1,6 @@
-import { type Status, isRefusal } from "@trunkline/rooms/client";
+import { type Snapshot, isRefusal } from "@trunkline/rooms/client";
 import { useEffect } from "react";
+import { explainWait } from "./waiting.ts";
 
 /** Reloads the page if the host has another build. Each build's script has its own hash in its name, so the reloads cannot loop. */
 async function reloadIfDeployed() {
@@ -12,7 +13,7 @@ async function reloadIfDeployed() {
 }
 
 /** Shows a text instead of a room, such as "Connecting…" or an error. While the page is outdated, it polls for a new build and reloads. */
-export function Notice({ status, error }: { status: Status; error?: Error }) {
+export function Notice({ status, waiting, error }: Omit<Snapshot<unknown>, "state">) {
   useEffect(() => {
     if (status !== "outdated") return;
     const timer = setInterval(reloadIfDeployed, 2000);
@@ -21,5 +22,5 @@ export function Notice({ status, error }: { status: Status; error?: Error }) {
 
   if (status === "outdated") return "Updating the game…";
   if (isRefusal(error)) return "This match is over";
-  return error?.message ?? "Connecting…";
+  return error?.message ?? explainWait(waiting) ?? (status === "connecting" ? "Connecting…" : "Waiting for the server…");
 }

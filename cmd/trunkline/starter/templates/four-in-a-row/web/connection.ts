@@ -9,7 +9,9 @@ export const game = await connect<typeof rooms>({
   remember: import.meta.env.DEV ? "tab" : true, // while you develop, each window is another player
 });
 
-/** Rethrows any error but a refusal. A refused call has changed nothing, and the room's view already shows why. */
-export function ignoreRefusal(error: unknown) {
-  if (!isRefusal(error)) throw error;
+/** Tells the player that a call has failed or timed out. A refusal needs no message, because the room's view already shows why. */
+export function showFailure(error: unknown) {
+  if (isRefusal(error)) return;
+  console.warn("Room call failed:", error);
+  document.getElementById("failure")!.showPopover();
 }

@@ -6,6 +6,7 @@ import { Interpolation } from "./interpolation.ts";
 import { options } from "./network.ts";
 import { Prediction } from "./prediction.ts";
 import { Renderer } from "./renderer.ts";
+import { explainWait } from "./waiting.ts";
 
 /** What the page shows around the canvas: the game, the user and the connection's state. `notice` is empty while the connection works. */
 export type View = { game?: Game; user: string; transport?: string; notice: string; closed: boolean };
@@ -30,9 +31,8 @@ export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: 
 
   function notice() {
     if (room.status === "closed") return closeReason;
-    if (!game) return "Connecting…";
-    if (room.waiting || room.status !== "connected") return "Waiting for the server…";
-    return "";
+    if (!game) return explainWait(room.waiting) ?? "Connecting…";
+    return room.status === "connected" ? explainWait(room.waiting) ?? "" : "Waiting for the server…";
   }
 
   function updateView() {
