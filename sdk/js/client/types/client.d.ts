@@ -97,12 +97,20 @@ export declare class Room {
     constructor(options: App & RoomOptions);
     /** The latest round-trip time to the node in milliseconds. It starts as the join time, and is NaN while disconnected. */
     get rtt(): number;
+    /** Keeps Vue from wrapping the room in a proxy, through which private fields are inaccessible. */
+    get [Symbol.toStringTag](): string;
     /**
      * Calls `listener` at each event until the returned function is called.
      * @template {keyof Events} E @param {E} event @param {Events[E]} listener
      * @returns {() => void}
      */
     on<E extends keyof Events>(event: E, listener: Events[E]): () => void;
+    /**
+     * Calls `listener` immediately and whenever `status` or `waiting` changes, which makes the room a Svelte store.
+     * @param {(room: Room) => void} listener
+     * @returns {() => void}
+     */
+    subscribe(listener: (room: Room) => void): () => void;
     /**
      * Sends a message and returns its sequence number. Messages are queued while the client is disconnected. Throws if the queue is
      * full, or the room is closed.

@@ -7,6 +7,11 @@ export type HookOptions = {
     onMessage?: Events["message"];
     onGap?: Events["gap"];
     onLost?: Events["lost"];
+    /**
+     * whether to take over the session of a component that this one replaces. By default it does, unless
+     * it has `onMessage` and that session has already received messages
+     */
+    keepSession?: boolean;
 };
 export type UseRoomOptions = App & Omit<RoomOptions, "room"> & HookOptions;
 export type RoomState = {

@@ -90,8 +90,8 @@ export interface Snapshot<Shown = any> {
     /** The user's view. It is undefined until she has joined. */
     readonly state: Shown | undefined;
     readonly status: Status;
-    /** Why the room handles no calls just now, although the page is connected. */
-    readonly waiting: WaitReason | undefined;
+    /** Why the room handles no calls just now, although the page is connected. It is "view-failed" while the user's view throws. */
+    readonly waiting: WaitReason | "view-failed" | undefined;
     /** Why the status is "closed", unless the page has closed the room itself. It is a `Refusal` if the room has turned the user away. */
     readonly error: Error | undefined;
 }
@@ -104,8 +104,11 @@ export type UsedRoom<R> = Calls<R> & Snapshot<View<R>> & {
 export type Handle<R> = UsedRoom<R> & {
     /** Resolves with the first view, and rejects if the user cannot join. */
     readonly joined: Promise<View<R>>;
-    /** Calls the listener whenever `state`, `status` or `waiting` has changed, until the returned function is called. */
-    subscribe(listener: () => void): () => void;
+    /**
+     * Calls the listener whenever `state`, `status` or `waiting` has changed, until the returned function is called. An inline arrow function
+     * with a parameter also runs immediately, and is the only kind of listener that receives the room. This makes the handle a Svelte store.
+     */
+    subscribe(listener: (() => void) | ((...room: UsedRoom<R>[]) => void)): () => void;
     /** Waits up to five seconds for the open calls, and leaves the room. */
     close(): Promise<void>;
 };
