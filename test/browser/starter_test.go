@@ -32,6 +32,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project.checkRooms()
 	project.checkCloneWithoutProgram()
 	t.Run("compose", func(t *testing.T) { checkCompose(t, project.dir) })
+	project.instrumentRooms()
 	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev", "--", "--port", "0"), nil)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
 	ann, bob := browser.OpenStarter(t, url), browser.OpenStarter(t, url)
@@ -45,10 +46,13 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	first := ann.Pair(bob)
 	ann.Drop(0, 0)
 	bob.Drop(1, 1)
+	project.checkHotReloads(ann, bob)
 	ann.Drop(2, 0)
 	bob.Drop(3, 1)
 	ann.WaitDiscs(4)
 	ann.WaitUntil(`$$("[data-mark]").length === 1 && $(".board :nth-child(2) > :nth-child(2)").dataset.mark === "last" && !$(".find")`)
+	project.checkNobodyLeft()
+	project.checkBrokenRoom(ann)
 	ann.Reload()
 	ann.WaitText("h2", "Your turn") // she still has her seat, and her join has followed the commit of the last move
 	if !project.stores(first) {
@@ -157,6 +161,7 @@ func (p *starterProject) checkDebugger() {
 	if targets, err := io.ReadAll(response.Body); !strings.Contains(string(targets), "server/main.ts") {
 		p.t.Errorf("the debugger offers %s, want the backend; error: %v", targets, err)
 	}
+	p.checkReplacedFiles()
 	p.interruptDev()
 }
 
