@@ -140,3 +140,13 @@ test("a page that is ahead of its backend goes on when the backend has caught up
   link.noteConnection(false, undefined);
   assert.deepEqual(seen, [["outdated", 0], ["connected", 3], ["reconnecting", 3]]);
 });
+
+test("create overtakes calls that wait for the room to exist", () => {
+  const sent = [], link = new Link(() => ({ send: (text) => sent.push(JSON.parse(text).call) }), {});
+  link.open();
+  link.receive('{"sync":1,"version":1,"life":"a"}');
+  void link.call("move");
+  void link.call("create");
+  link.receive('{"view":null,"replies":[{"n":2}]}');
+  assert.deepEqual(sent, [undefined, "create", "move"]);
+});

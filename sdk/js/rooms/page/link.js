@@ -1,5 +1,5 @@
 import { CallError, Refusal } from "../shared/errors.js";
-import { copyJSON } from "../shared/json.js";
+import { checkJSON } from "../shared/json.js";
 import { apply } from "../shared/patch.js";
 import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 /** @import { WaitReason } from "@trunkline/client" */
@@ -10,13 +10,13 @@ import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 /** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
 /** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
 /**
- * A page's call that awaits its reply. Its number `n` is 0 until the call is sent.
- * @typedef {{ n: number, call: string, input: unknown, resolve(value: unknown): void, reject(error: Error): void }} OpenCall
+ * A page's call that awaits its reply. Its number `n` is 0 until the call is sent. `json` has its name and input.
+ * @typedef {{ n: number, call: string, json: string, resolve(value: unknown): void, reject(error: Error): void }} OpenCall
  */
 
 const CLOSE_MS = 5000;
 /** The bytes of MAX_CALL that are reserved for a message's fields other than its call and input. */
-const ENVELOPE = 256;
+const ENVELOPE = 240;
 /**
  * If a room's message with replies has more characters than this and no call is open, the page confirms the replies at once. Otherwise
  * it confirms them with its next call, because each message of a page costs the room a commit.
@@ -80,10 +80,13 @@ export class Link {
   /** @param {string} call @param {unknown} value @returns {Promise<unknown>} */
   call(call, value) {
     return new Promise((resolve, reject) => {
-      const input = copyJSON(value, "input");
-      if (new TextEncoder().encode(JSON.stringify([call, input])).length > MAX_CALL - ENVELOPE) throw new RangeError("input exceeds 256 KiB");
+      const json = JSON.stringify({ call, input: checkJSON(value, "input") });
+      if (new TextEncoder().encode(json).length > MAX_CALL - ENVELOPE) throw new RangeError("input exceeds 256 KiB");
       if (this.isClosing) throw notSent(call, this.snapshot.error);
-      this.#calls.push({ n: 0, call, input, resolve, reject });
+
+      // Calls that await the first view must not block the `create` that leads to it.
+      const blocked = call === "create" && this.snapshot.state === undefined ? this.#calls.findIndex((open) => open.call !== "create") : -1;
+      this.#calls.splice(blocked < 0 ? this.#calls.length : blocked, 0, { n: 0, call, json, resolve, reject });
       this.#sendCalls();
     });
   }
@@ -95,7 +98,7 @@ export class Link {
 
   /** Asks the room for the whole view and the stored replies, and ignores patches until they come. Call it when messages may be missing. */
   sync() {
-    this.#awaitedSync = this.#sendNumbered({});
+    this.#awaitedSync = this.#sendNumbered();
   }
 
   /** @param {string} text a message of the room */
@@ -207,24 +210,26 @@ export class Link {
     if (!this.#life) return;
     for (const open of this.#calls.slice(0, WINDOW)) {
       if (this.snapshot.state === undefined && open.call !== "create") return;
-      open.n ||= this.#sendNumbered({ call: open.call, input: open.input });
+      open.n ||= this.#sendNumbered(open.json);
     }
   }
 
   /**
    * Sends a call or a sync under the next number, which it returns. The message also confirms the replies before the oldest open call.
-   * @param {{ call?: string, input?: unknown }} content
+   * @param {string} [call] as a JSON object
    */
-  #sendNumbered(content) {
+  #sendNumbered(call) {
     this.#lastNumber++;
     const n = this.#lastNumber;
-    this.#send({ n, settled: (this.#calls[0]?.n || n) - 1, ...content });
+    this.#send({ n, settled: (this.#calls[0]?.n || n) - 1 }, call);
     return n;
   }
 
-  /** @param {Omit<Up, "page">} message */
-  #send(message) {
-    if (this.snapshot.status !== "closed") this.#connection?.send(JSON.stringify({ page: this.#page, life: this.#life, ...message }));
+  /** @param {Pick<Up, "n" | "settled">} numbers @param {string} [call] is merged as text, so that a large input is serialized only once */
+  #send(numbers, call) {
+    if (this.snapshot.status === "closed") return;
+    const envelope = JSON.stringify({ page: this.#page, life: this.#life, ...numbers });
+    this.#connection?.send(call ? `${envelope.slice(0, -1)},${call.slice(1)}` : envelope);
   }
 
   /** @param {Partial<Snapshot>} changes */

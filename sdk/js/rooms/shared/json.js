@@ -7,7 +7,7 @@ const MAX_DEPTH = 100;
 export function isRecord(value) {
   if (typeof value !== "object" || value === null) return false;
   const prototype = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null; // a test runner may have an Object of its own
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null; // a test runner may have an Object of its own
 }
 
 /** @param {unknown} value @returns {value is object} */

@@ -8,10 +8,14 @@ export declare class FairShare {
     #private;
     /** @param {Stalls} stalls */
     constructor(stalls: Stalls);
-    /** @param {RoomState} room is about to run a task */
-    noteTask({ id }: RoomState): void;
-    /** Calls a handler, and charges a user for its synchronous part. @template T @param {string} user "" for nobody @param {() => T} call */
-    run<T>(user: string, call: () => T): T;
+    /** Notes that a room is active, unless a greedy user is what keeps it busy. @param {RoomState} room is about to run a task */
+    noteTask(room: RoomState): void;
+    /**
+     * Charges a user from now until the next task, or until the thread returns to the event loop. That includes the microtasks of a handler,
+     * in which an async schema does its work.
+     * @param {string} user @param {RoomState} room
+     */
+    charge(user: string, room: RoomState): void;
     /** Returns the milliseconds for which a user's next handler must wait. @param {string} user */
     delayFor(user: string): number;
     /** Blocks a room until a user's next handler may run, and the backend has a lease. @param {string} user @param {RoomState} room */
