@@ -11,6 +11,8 @@ var (
 	codec string
 	//go:embed client/runtime.js
 	runtime string
+	//go:embed client/limits.js
+	limits string
 	//go:embed client/stagger.js
 	stagger string
 	//go:embed client/api.js
@@ -43,6 +45,6 @@ var (
 // Client returns the JavaScript client as one module. It concatenates the files in dependency order, and removes their imports and all
 // exports but those of client.js. Top-level names must therefore be unique across the files, and each import must be on one line.
 func Client() []byte {
-	inner := exports.ReplaceAllString(codec+runtime+stagger+api+remember+events+transport+connection+nearerRules+nearer, "")
+	inner := exports.ReplaceAllString(codec+runtime+limits+stagger+api+remember+events+transport+connection+nearerRules+nearer, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))
 }

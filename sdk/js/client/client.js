@@ -7,6 +7,7 @@ import { login, logout, remembered, userOf } from "./remember.js";
 import { quotaError, uniqueID } from "./runtime.js";
 import { staggered } from "./stagger.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
+import { CLOSE_TIME, COST, DATAGRAM, LARGEST, MAX_TOKEN, STABLE, STRIDE } from "./limits.js";
 /** @typedef {import("./api.js").App} App */
 /** @typedef {import("./codec.js").Frame} Frame */
 /** @typedef {import("./events.js").Events} Events */
@@ -38,13 +39,6 @@ export { createRoom, login, logout, Message, RoomError, userOf };
  */
 
 const encoder = new TextEncoder();
-const LARGEST = 16 << 20; // byte limit for one message, and for all unread messages
-const MAX_TOKEN = 8192; // in bytes
-const COST = 64; // bytes of overhead counted per queued message
-const DATAGRAM = 1000; // the largest payload that fits into a datagram on any network
-const CLOSE_TIME = 5000; // how long `close` waits for the backend
-const STABLE = 5000; // a connection that lasts this long resets the backoff
-const STRIDE = 1 << 24; // separates the numberings of two backends
 const EVENTS = ["online", "pageshow", "visibilitychange"]; // the network may be back
 /** @type {Why} */
 const CLOSED = { code: 1000, reason: "Closed", final: true };

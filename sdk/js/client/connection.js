@@ -1,13 +1,7 @@
 import { CLOSE, CONNECTED, CONT, DATA, HEARTBEAT, HEARTBEAT_ACK, HELLO, MORE, UNRELIABLE, decode, encode } from "./codec.js";
+import { BATCH, CHECK, IDLE, JOIN_TIME, MOVABLE, SILENCE, SMALL } from "./limits.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Pipe } from "./transport.js" */
-
-const JOIN_TIME = 10_000; // timeout for joining the room
-const IDLE = 6000; // idle time before a heartbeat. A silent node must be noticed within a backend's default `rejoinWait`
-const SILENCE = 2000; // timeout for a heartbeat's acknowledgement
-const CHECK = 500; // interval between timeout checks
-const MOVABLE = 1; // as a heartbeat's size, it asks whether the session can move. As the size of the reply, it says yes
-const BATCH = 32, SMALL = 1024; // a write is due at this many frames, or after a larger frame. That keeps it below 64 KiB
 
 /** The functions that end the connections' bursts. `process.exit()` skips microtasks, so it calls them too. @type {Set<() => void>} */
 const bursts = new Set();

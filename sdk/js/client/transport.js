@@ -2,6 +2,7 @@
 
 import { GO_AWAY, encode } from "./codec.js";
 import { explain, timeoutSignal } from "./runtime.js";
+import { AVOID_TIME, MAX_DATAGRAMS, OPEN_TIME } from "./limits.js";
 
 /**
  * An open connection: a stream of bytes and, on WebTransport, datagrams.
@@ -14,10 +15,6 @@ import { explain, timeoutSignal } from "./runtime.js";
  * @property {(b: Uint8Array, datagram?: boolean) => void} onbytes
  * @property {(code: number, reason: string) => void} onend
  */
-
-const OPEN_TIME = 5000; // timeout for opening a connection
-const MAX_DATAGRAMS = 64; // queue limit while the network is blocked
-const AVOID_TIME = 300_000; // how long to skip WebTransport after two failures, since browsers delay further attempts
 
 /**
  * Waits until a connection is open. Closes it if that takes too long, or if the client leaves meanwhile.

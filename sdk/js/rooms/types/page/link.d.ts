@@ -11,7 +11,7 @@ export type Expectation = {
 export type OpenCall = {
     n: number;
     call: string;
-    input: unknown;
+    json: string;
     resolve(value: unknown): void;
     reject(error: Error): void;
 };

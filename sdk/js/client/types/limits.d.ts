@@ -1,0 +1,16 @@
+export declare const LARGEST: number;
+export declare const MAX_TOKEN = 8192;
+export declare const COST = 64;
+export declare const DATAGRAM = 1000;
+export declare const CLOSE_TIME = 5000;
+export declare const STABLE = 5000;
+export declare const STRIDE: number;
+export declare const JOIN_TIME = 10000;
+export declare const IDLE = 6000;
+export declare const SILENCE = 2000;
+export declare const CHECK = 500;
+export declare const MOVABLE = 1;
+export declare const BATCH = 32, SMALL = 1024;
+export declare const OPEN_TIME = 5000;
+export declare const MAX_DATAGRAMS = 64;
+export declare const AVOID_TIME = 300000;
