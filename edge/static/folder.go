@@ -34,6 +34,9 @@ var shortName = regexp.MustCompile(`~\d`)
 // volumeFolder matches the folder in which Kubernetes keeps the files of a ConfigMap. Their public names are links into it.
 var volumeFolder = regexp.MustCompile(`(^|/)\.\.\d{4}_[\d_.]+/`)
 
+// packageStore matches a package's directory in the hidden store of pnpm, Bun, Deno, Yarn or npm. The entries of node_modules link into it.
+var packageStore = regexp.MustCompile(`(^|/)(\.pnpm|node_modules/\.(bun|deno|store|yarn))/[^./][^/]*/`)
+
 // nameOf returns the file name within the folder for a URL's unescaped path, with index.html added after a trailing slash. It reports false
 // if no public file can have that path, because the name is invalid, hidden or a Windows alias.
 func nameOf(target string) (name string, ok bool) {
@@ -138,7 +141,7 @@ func (d folder) spell(name string) string {
 }
 
 // leadsToHidden follows the symbolic links in a name that os.Root has opened, and reports whether they end at a hidden file or are more
-// than maxLinks. The folder in which Kubernetes keeps a ConfigMap's files does not count as hidden.
+// than maxLinks. The folder in which Kubernetes keeps a ConfigMap's files does not count as hidden, nor does a package store.
 func (d folder) leadsToHidden(name string) bool {
 	resolved := ""
 	pending := strings.Split(name, "/")
@@ -157,6 +160,7 @@ func (d folder) leadsToHidden(name string) bool {
 			pending = append(strings.Split(filepath.ToSlash(target), "/"), pending...)
 		}
 	}
+	resolved = packageStore.ReplaceAllString(resolved, "${1}package/")
 	return isHidden(volumeFolder.ReplaceAllString(resolved, "$1"))
 }
 

@@ -182,6 +182,26 @@ func TestLinkServesNoHiddenFile(t *testing.T) {
 	f.expect("/self/known/x", 200, ".well-known/x")
 }
 
+func TestLinkedPackageIsServed(t *testing.T) {
+	for _, stored := range []string{
+		".pnpm/a@1.0.0/node_modules/a", ".pnpm/@scope+a@1.0.0/node_modules/@scope/a", "../.pnpm/a@1.0.0/node_modules/a",
+		".bun/a@1.0.0/node_modules/a", ".deno/a@1.0.0/node_modules/a", ".store/a-npm-1.0.0-0123/package", ".yarn/store/a/package",
+	} {
+		dir := filepath.Join("node_modules", stored)
+		f := newFixture(t, dir+"/a.js", dir+"/.npmrc", ".env", ".private/"+dir+"/a.js", "node_modules/.cache/a/x", "web/index.html")
+		f.link(map[string]string{
+			"node_modules/a": stored, "web/lib": "../node_modules/a", dir + "/rc.txt": ".npmrc", "private": ".private/" + dir,
+			dir + "/env.txt": strings.Repeat("../", strings.Count(dir, "/")+1) + ".env", "node_modules/cache": ".cache/a",
+		})
+
+		f.expect("/node_modules/a/a.js", 200, dir+"/a.js")
+		f.expect("/web/lib/a.js", 200, dir+"/a.js")
+		for _, name := range []string{dir + "/a.js", "web/lib/.npmrc", "web/lib/rc.txt", "web/lib/env.txt", "private/a.js", "node_modules/cache/x"} {
+			f.expect("/"+name, 404, "")
+		}
+	}
+}
+
 func TestVolumeOfKubernetesIsServed(t *testing.T) {
 	const version = "..2026_01_02_03_04_05.123456789"
 	f := newFixture(t, version+"/index.html", version+"/.env")
