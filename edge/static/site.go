@@ -1,7 +1,9 @@
 // Package static serves the files of a built web site from a folder (--static).
 //
-// It opens the folder anew for each request, so a new build needs no restart, and it keeps nothing in memory but ETags and the rules of
-// _headers. No name leads outside the folder, to a hidden file, or to anything but a regular file. It never reads cookies or tokens, and
+// It opens the folder anew for each request, so a new build needs no restart, and it keeps nothing in memory but ETags, verified encodings
+// and the rules of _headers.
+//
+// No name leads outside the folder, to a hidden file, or to anything but a regular file. It never reads cookies or tokens, and
 // sets CORS headers only where the site asks for them.
 //
 //	site.go         Site       chooses the file for a request, and sends it
@@ -13,6 +15,7 @@
 //	rules.go        rules      the headers that the site sets for a path
 //	rules_parse.go             the format of _headers
 //	rules_file.go   rulesFile  the rules of the current build
+//	claims.go       claims     whether a file has the Content-Encoding that a rule gives it
 //	etags.go        etags      the ETag of each file's content
 //	response.go     response   counts a response, and completes its headers
 //
@@ -47,6 +50,7 @@ type Site struct {
 	cfg      Config // never changes
 	etags    etags
 	rules    rulesFile
+	claims   claims
 	decoders decoders
 	warnings *loglimit.Logger
 }
@@ -178,7 +182,10 @@ func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, 
 	}
 	defer original.Close()
 
-	mediaType, stored := describe(r, dir, original, custom)
+	mediaType, stored, err := s.describe(r, dir, original, custom)
+	if err != nil {
+		return err
+	}
 	sent, encoding := original, stored
 	if stored == "" {
 		sent, encoding = dir.openEncoded(original, acceptedEncodings(r))
@@ -212,16 +219,36 @@ func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, 
 }
 
 // describe returns a file's media type, and the encoding that a client must undo to get that type. The encoding is empty unless the file is
-// a compressed part of a Unity build, or custom sets a Content-Encoding, which takes precedence.
-func describe(r *http.Request, dir folder, f *file, custom overrides) (mediaType, encoding string) {
+// a compressed part of a Unity build, or custom sets a Content-Encoding that the file really has, which takes precedence.
+func (s *Site) describe(r *http.Request, dir folder, f *file, custom overrides) (mediaType, encoding string, err error) {
 	mediaType, encoding = describeUnity(r, dir, f)
 	if _, isOverridden := custom["Content-Encoding"]; isOverridden {
-		encoding = http.Header(custom).Get("Content-Encoding")
+		encoding, err = s.chooseEncoding(f, http.Header(custom).Get("Content-Encoding"), encoding)
 	}
 	if mediaType == "" || encoding == "" {
-		return contentType(withoutSuffix(f.name, encoding)), encoding
+		mediaType = contentType(withoutSuffix(f.name, encoding))
 	}
-	return mediaType, encoding
+	return mediaType, encoding, err
+}
+
+// chooseEncoding returns the encoding that _headers claims if the file's name or content confirms it, and otherwise the detected one.
+func (s *Site) chooseEncoding(f *file, claimed, detected string) (string, error) {
+	hasSuffix := withoutSuffix(f.name, claimed) != f.name
+	if claimed == "" || strings.EqualFold(claimed, "identity") || claimed == detected || hasSuffix {
+		return claimed, nil
+	}
+
+	etag, err := s.etags.of(f)
+	if err != nil {
+		return "", err
+	}
+	isEncoded, err := s.claims.verify(f, etag, claimed)
+	if err != nil || isEncoded {
+		return claimed, err
+	}
+	s.warnings.Warn("ignoring a Content-Encoding in _headers that the file does not have; remove the header or compress the file",
+		"file", f.name, "encoding", claimed)
+	return detected, nil
 }
 
 // serveDecoded sends a file decompressed, and logs a warning if the file is damaged. After any failure, it aborts the response by panicking
