@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/formats"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,9 +28,10 @@ type releasedNode struct {
 
 var releasedGame = wire.AppIDOf(formats.Secret("game")).String()
 
-func startReleased(t *testing.T, f *formats.Files, dataDir string) releasedNode {
+func startReleased(t *testing.T, f *formats.Files, dataDir string, flags ...string) releasedNode {
 	t.Helper()
-	n := startNode(t, "serve", "--config", f.Path("trunkline.yaml"), "--key-file", f.Path("cluster.key"), "--data-dir", dataDir)
+	args := []string{"serve", "--config", f.Path("trunkline.yaml"), "--key-file", f.Path("cluster.key"), "--data-dir", dataDir}
+	n := startNode(t, append(args, flags...)...)
 	api, err := admin.NewClient(n.adminURL(), "", httpClient.Transport)
 	if err != nil {
 		t.Fatal(err)
@@ -82,6 +85,30 @@ func TestSnapshotOfEveryReleaseRestores(t *testing.T) {
 	}
 }
 
+// The release declared both apps, and "deleted" was then deleted. Only the stored record of the declaration keeps it from coming back.
+//
+// Proves rule 29.2.
+func TestDeclaredAppsOfEveryReleaseStayAsTheyWere(t *testing.T) {
+	t.Parallel()
+	for _, release := range formats.Releases {
+		if release.Level < 6 { // these releases cannot declare an app
+			continue
+		}
+		for _, app := range []string{"typed", "deleted"} {
+			t.Run(release.Commit+"/"+app, func(t *testing.T) {
+				t.Parallel()
+				f := formats.Unpack(t, release.Commit)
+				testenv.Check(t, os.WriteFile(f.Path("secret"), []byte(formats.Secret(app)), 0o600))
+				n := startReleased(t, f, f.Path("data"), "--declare-app", app, "--declare-app-secret-file", f.Path("secret"))
+				if app == "deleted" {
+					n.err.await(t, "stays deleted")
+				}
+				n.checkTable(t, release)
+			})
+		}
+	}
+}
+
 func (n releasedNode) checkConfigAndKey(t *testing.T) {
 	t.Helper()
 	s, err := n.api.Status(t.Context())
@@ -114,6 +141,9 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 	}
 	if release.Level >= 5 {
 		wantRooms = 37
+	}
+	if release.Level >= 6 {
+		wantApps, wantRooms = 9, 38
 	}
 	if err != nil || len(apps) != wantApps || string(gotText) != string(wantText) {
 		t.Errorf("apps: %v\n got %s\nwant %s", err, gotText, wantText)

@@ -109,15 +109,41 @@ func TestStoreCopyKeepsTheRoomsOfEveryRelease(t *testing.T) {
 		for _, app := range storedApps {
 			from, to := store.Dir(filepath.Join(root, app)), store.Dir(t.TempDir())
 			runStore(t, exitOK, string(from), "copy", "--to", string(to), "--restore")
-			ids, err := store.ListRooms(t.Context(), from)
-			testenv.Check(t, err)
-			for _, id := range ids {
-				_, want, err := store.Open(t.Context(), from, id, 1<<64-2)
-				testenv.Check(t, err)
-				if _, got, err := store.Open(t.Context(), to, id, 1<<64-2); err != nil || !reflect.DeepEqual(got, want) {
-					t.Errorf("room %v of %s in %s: got %+v, %v, want %+v", id, app, release.Commit, got, err, want)
-				}
-			}
+			checkSameRooms(t, from, to)
+		}
+	}
+}
+
+// Proves rule 29.2.
+func TestBackupOfEveryReleaseRestoresAndContinues(t *testing.T) {
+	t.Parallel()
+	for _, release := range formats.Releases {
+		if release.Level < 6 { // these releases have no `store copy`
+			continue
+		}
+		f := formats.Unpack(t, release.Commit)
+		for _, name := range []string{"stores/go", "stores/js", "typed"} {
+			backup, restored := f.Path("backups", name), t.TempDir()
+			runStore(t, exitOK, backup, "copy", "--to", restored, "--restore")
+			runStore(t, exitOK, f.Path(name), "copy", "--to", backup)
+			runStore(t, exitFailed, restored, "copy", "--to", backup) // the backup still belongs to its source
+			checkSameRooms(t, store.Dir(f.Path(name)), store.Dir(restored))
+		}
+	}
+}
+
+// checkSameRooms fences the rooms of both stores.
+func checkSameRooms(t *testing.T, from, to store.Dir) {
+	t.Helper()
+	ids, err := store.ListRooms(t.Context(), from)
+	if err != nil || len(ids) == 0 {
+		t.Fatalf("%s has no rooms: %v", from, err)
+	}
+	for _, id := range ids {
+		_, want, err := store.Open(t.Context(), from, id, 1<<64-2)
+		testenv.Check(t, err)
+		if _, got, err := store.Open(t.Context(), to, id, 1<<64-2); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("room %v of %s: got %+v, %v, want %+v", id, from, got, err, want)
 		}
 	}
 }

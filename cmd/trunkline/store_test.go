@@ -56,7 +56,11 @@ func TestStoreShowsTheRoomsOfEveryReleaseAndChangesNothing(t *testing.T) {
 			if release.Level >= 5 {
 				noKind, noPosts = " +-", " +0"
 				expectMatch(t, list, `\n\w+ +shop:till +shop +saved `)
-				expectMatch(t, list, `\nowing +owing +- +saved +\d+ +- +1 +11 +first;late;\n`)
+				name := "owing"
+				if release.Commit == "2b01da55" { // it stored no name for a request whose room name reads as an ID
+					name = "-"
+				}
+				expectMatch(t, list, `\nowing +`+name+` +- +saved +\d+ +- +1 +11 +first;late;\n`)
 				expectMatch(t, list, `\n\w+ +\S+ +\S+ +deleted +\d+ +- +1 +0 +-\n`)
 			}
 			expectMatch(t, list, `\nresting +\S+`+noKind+` +saved +\d+ +2128-\S+ \S+`+noPosts+` +22 +message;order;release;\n`)

@@ -18,11 +18,12 @@ go build -C "$work/source" -ldflags '-s -w' ./cmd/trunkline
 cp -r "$here/backend.go" "$here/testdata" "$work/source/test/formats"
 go build -C "$work/source" -ldflags '-s -w' -o "$work/backend" ./test/formats/testdata/backend
 ln -s "$root/test/postgres/node_modules" "$work/source/test/postgres"
+npm ci --prefix "$work/source/sdk/js" --prefer-offline --ignore-scripts --no-audit --silent
 script=$work/source/test/formats/testdata/backend.mjs
 cd "$work/files"
 
 retry() {
-  for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done
+  for _ in $(seq "${TRIES:-300}"); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done
   echo "timed out: $*" >&2
   "$@" >&2 || true
   cat "$work/log" >&2
@@ -31,7 +32,7 @@ retry() {
 port() { jq -er ".$1[0]" "$work/ports"; }
 start() {
   rm -f "$work/ports"
-  "$T" serve --config trunkline.yaml --ports-file "$work/ports" 2>>"$work/log" &
+  "$T" serve --config trunkline.yaml --ports-file "$work/ports" "$@" 2>>"$work/log" &
   pids+=($!)
   retry port admin
   TRUNKLINE_ADMIN=http://$(port admin)
@@ -62,7 +63,7 @@ show() {
 visit() { show "$@" >/dev/null; }
 # request APP ROOM QUERY BODY [OPTION...] sends a keyed request.
 request() { visit "$1" "$2?$3" -d "$4" -H "Idempotency-Key: key-$4" "${@:5}"; }
-has_resting() { get "rooms?app=$(app "$1")&status=resting" | jq -e "[.rooms[] | select(.alarm.time)] | length == $2"; }
+has_resting() { get "rooms?app=$(app "$1")&status=resting" | jq -e "[.rooms[] | select(.alarm.time or .alarm.retry)] | length == $2"; }
 has_item() { show "$1" "$2" | grep "$3;"; }
 # store_posts APP leaves two senders with a post each that their targets have put off. One of them is deleted.
 store_posts() {
@@ -104,6 +105,28 @@ store_rooms() {
   wait $backend $player 2>/dev/null || true
   retry has_no_backend stored
 }
+# start_declaring APP starts the node with a declared app.
+start_declaring() { TRUNKLINE_DECLARE_APP_SECRET=$(secret "$1") start --declare-app "$1"; }
+# call_bag USER CALL INPUT makes a call in the user's typed room. The player stays connected, and never confirms the reply.
+call_bag() {
+  printf '{"page":"p","n":1,"settled":0}\n{"page":"p","n":2,"settled":1,"call":"%s","input":"%s"}\n' "$2" "$3" |
+    "$T" connect "bag:$1" --app typed --user "$1" --url "ws://$(port client)" --wait 1h &>"$work/$1.log" &
+  player=$!
+  retry grep '"n":2' "$work/$1.log"
+}
+# store_typed_rooms writes the typed rooms that README.md lists, and kills their backend.
+store_typed_rooms() {
+  APP_SECRET=$(secret typed) node "$here/testdata/typed.mjs" "$work/source" stored "$(port tunnel)" typed failing &>"$work/backend.log" &
+  backend=$!
+  retry has_backend stored
+  call_bag bob give eve
+  kill $player
+  TRIES=1000 retry has_resting typed 1 # the sender is released once its backoff is long enough
+  call_bag ann add sword
+  kill -KILL $backend $player
+  wait $backend $player 2>/dev/null || true
+  retry has_no_backend stored
+}
 
 "$T" keygen fixture >cluster.key
 # The long times keep the tokens and logins from expiring.
@@ -132,12 +155,11 @@ drain: 1s
 YAML
 
 # The first run ends up in a Raft snapshot, which 'recover' takes.
-start
+start_declaring deleted
 echo '{"anonymous":{"separator":"+"},"nickname":{}}' >"$work/login.json"
 with_secret game apps create --name game --max-rooms 500 --max-message 2KiB --login "$work/login.json"
 with_secret game-2 apps secret add game
-with_secret deleted apps create --name deleted
-mkdir -p stores/go stores/js
+mkdir -p stores/go stores/js typed
 store_rooms go stores/go "$work/backend"
 store_rooms js-postgres "$database" node "$script"
 "$T" apps set go --max-body 3MiB --compression >/dev/null
@@ -151,17 +173,22 @@ stop
 "$T" recover --data-dir data --yes >/dev/null
 
 # The second run stays in the log.
-start
+start_declaring typed
 with_secret quiet apps create --name quiet --greeting
 with_secret game-3 apps secret add game
 "$T" apps delete deleted --yes >/dev/null
 store_rooms js stores/js node "$script"
 store_rooms go-postgres "$database" "$work/backend"
+store_typed_rooms
+for store in stores/go stores/js typed; do
+  mkdir -p "backups/$store"
+  "$T" store copy --store $store --to "backups/$store" >/dev/null
+done
 "$T" apps set js --max-body 5MiB --compression >/dev/null
 "$T" apps route set quiet gone.example.com --default-room lobby >/dev/null
 "$T" apps route delete quiet gone.example.com >/dev/null
 "$T" apps route set quiet quiet.example.com --room header:X-Room --login server --exclusive >/dev/null
-"$T" apps route set quiet '*.quiet.example.com' >/dev/null
+"$T" apps route set quiet '*.quiet.example.com' --frame-ancestors https://portal.example.org >/dev/null
 "$T" apps set quiet --rooms-end-with-backend --without-quorum serve >/dev/null
 register game game-new
 register late late-new
@@ -179,11 +206,12 @@ retry has_moved
 "$T" apps webhook set quiet https://hooks.example.invalid/trunkline --kind joined,left >/dev/null # quiet has no events to send
 "$T" snapshot save table.snap >/dev/null
 
-# facts.json has what the release itself reports.
+# facts.json has what the release itself reports. Nodes keep room names only in memory.
 jq -n --argjson routes "$(get routes)" --argjson resting "$(get 'rooms?status=resting')" \
   --arg ann "$ann" --arg zoe "$zoe" --arg anonymous "$anonymous" --arg key "$("$T" key status | grep -Ewom1 '[0-9a-f]{16}')" \
   --argjson apps "$(get apps)" --argjson rooms "$(get rooms | sed -E 's/"epoch": ?([0-9]+)/"epoch":"\1"/g')" '{
-    time: (now | todate), key: $key, tokens: [$ann, $zoe, $anonymous], routes: $routes.routes, resting: $resting.rooms, apps: $apps.apps,
+    time: (now | todate), key: $key, tokens: [$ann, $zoe, $anonymous], routes: $routes.routes, apps: $apps.apps,
+    resting: [$resting.rooms[] | del(.name)],
     rooms: [$rooms.rooms[] | {appId, epoch, room, backend, backendName, tainted: .taintedBackendName}]
   }' >facts.json
 stop
