@@ -29,7 +29,7 @@ fuzz: ## run each fuzz target for FUZZTIME (30s)
 
 race-all: race race-rest race-faults race-node ## run the tests of all packages, and the suites faults and node, with the race detector
 
-race-rest: build-race npm $(MINIO)
+race-rest: build-race npm $(JS_TOOLS) $(MINIO)
 	@$(LOGGED) $(WITH_MINIO) $(RACE_TEST) $(filter-out . ./test/% $(RACE_PACKAGES),$(call packages_of,./...)) ./test/faultnet ./test/compat/legacy...
 
 race-faults:
@@ -44,9 +44,11 @@ race-node: build-race
 compat: build-race npm ## run the tests of compat-clustered against a single node
 	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat
 
-older-releases: build ## run the programs of the releases before the last one beside today's (needs root)
+older-releases: build $(JS_TOOLS) ## run the programs of the releases before the last one beside today's (needs root)
 	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_ALL_RELEASES=1 $(GO_TEST) -tags e2e,nightly -p 1 -parallel 3 \
 	  -run 'TestUpgrade|OldAndNew|TestOlder|TestBinariesOf' ./test/released ./test/cluster
+	@$(STEP) older-scenarios $(WITH_BINARY) TRUNKLINE_ALL_RELEASES=1 TRUNKLINE_ALL_SCENARIOS=1 $(GO_TEST) -tags e2e,nightly -parallel 1 \
+	  -run 'TestRunbookUpgrade|TestScenarios/(F47|F48)|TestWorldScenarios/F48' ./test/cluster
 
 hundred-nodes: ## form a cluster of 100 nodes in one process, and take a region away
 	@$(LOGGED) go test -count=1 -timeout 30m -v -tags nightly -run TestHundredNodes ./cluster
@@ -93,7 +95,7 @@ soak-faults: build ## run scenarios F33 and F47, up to three random faults at on
 
 SOAK ?= 5
 REPEATED_TEST = TRUNKLINE_SOAK=1 go test -tags e2e -count=$(SOAK) -timeout 0 -v
-soak: build npm ## run the randomized and process tests SOAK (5) times, longer and with random seeds
+soak: build npm $(JS_TOOLS) ## run the randomized and process tests SOAK (5) times, longer and with random seeds
 	@$(LOGGED) env $(REPEATED_TEST) ./placement ./cluster ./edge ./cmd/trunkline ./test/faults ./test/simulation
 	@$(STEP) soak-processes $(WITH_BINARY) $(REPEATED_TEST) -p 1 -parallel 2 -skip TestFakeTime ./test/cluster ./test/node
 	@$(STEP) soak-compat env CGO_ENABLED=1 TRUNKLINE_RACE=1 $(REPEATED_TEST) ./test/compat

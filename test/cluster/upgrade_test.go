@@ -135,10 +135,11 @@ func lastReleases(t *testing.T) (commits []string) {
 	return commits
 }
 
-// buildRelease builds the newest version in the changelog.
+// buildRelease builds the newest version in the changelog, or with TRUNKLINE_ALL_RELEASES the one before it.
 func buildRelease(t *testing.T) (binary, commit string) {
 	t.Helper()
-	commit = lastReleases(t)[0]
+	last := lastReleases(t)
+	commit = testenv.Releases(last[1], last[0])[0]
 	return buildCommit(t, commit), commit
 }
 

@@ -13,5 +13,6 @@
 // The tests without the tag e2e read the source: JSON fields, query parameters, metrics, close codes and JavaScript exports.
 // The others run the binary for its verbs, flags, variables, configuration keys, routes, responses and series, compare the Go
 // API with apidiff, run programs of earlier releases, and pass a stored room and HTTP requests between their parts and today's.
+// They also compile and test a release's TypeScript with today's packages, and mix the two versions of @trunkline/rooms.
 // Those that need a release's source require a full git clone. Only `make older-releases` builds the releases before the last one.
 package released

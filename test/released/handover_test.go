@@ -77,7 +77,7 @@ type travelingRoom struct {
 
 // oldRelease has the programs of a release.
 type oldRelease struct {
-	trunkline            string
+	checkout, trunkline  string
 	goCounter, jsCounter counterProgram
 }
 
@@ -94,6 +94,7 @@ func buildOldRelease(t *testing.T, commit string) oldRelease {
 	bin := t.TempDir()
 	run(t, old, "go", "build", "-trimpath", "-o", bin, "./counter", "./cmd/trunkline")
 	return oldRelease{
+		checkout:  old,
 		trunkline: filepath.Join(bin, "trunkline"),
 		goCounter: counterProgram{"old-go", isRealTime, []string{filepath.Join(bin, "counter")}},
 		jsCounter: counterProgram{"old-js", isRealTime, []string{"node", "testdata/counter.mjs", old}},
@@ -106,15 +107,16 @@ func newCounters(t *testing.T) (inGo, inJS counterProgram) {
 		counterProgram{"new-js", true, []string{"node", "testdata/counter.mjs", root}}
 }
 
-// Rule 29.4: A stored room passes between the SDKs of d778872b, 40b94997 or ece932e9 and today's, by a crash or a move, with its
-// messages, keys, failed messages and alarm. New backends also work at an old node. Posts pass between ece932e9 and today's SDKs.
+// Rule 29.4: A stored room passes between the SDKs of any release since d778872b and today's, by a crash or a move, with its
+// messages, keys, failed messages and alarm. New backends also work at an old node. Posts pass between all SDKs since ece932e9.
+// Typed rooms, with their calls, events, posts and asks, work with any mix of today's packages and those since 2b01da55.
 //
 // Rule 46.6: A backend of 40b94997 gets no post as a request. It refuses a room or a tombstone with unsent posts and logs why, and
 // a new backend then delivers them.
 func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)
-	for _, commit := range testenv.Releases("d778872b", "40b94997", "ece932e9") {
+	for _, commit := range testenv.Releases("d778872b", "40b94997", "ece932e9", "2b01da55") {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			old := buildOldRelease(t, commit)
@@ -124,6 +126,9 @@ func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 				keepPosts(t, old)
 			case "ece932e9":
 				exchangePosts(t, old)
+			case "2b01da55":
+				exchangePosts(t, old)
+				passTypedRoom(t, old)
 			}
 		})
 	}

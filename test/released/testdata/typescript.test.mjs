@@ -1,0 +1,66 @@
+// Checks a release's TypeScript against today's packages. It runs in the release's checkout, whose top-level node_modules has today's
+// packages, while sdk/js/node_modules has the release's own.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+
+const TEMPLATES = "cmd/trunkline/starter/templates";
+const PROJECTS = [`${TEMPLATES}/four-in-a-row`, `${TEMPLATES}/shooter`, "examples/trade"];
+
+/** @param {string} path */
+const read = (path) => readFileSync(path, "utf8");
+
+/** @param {string} program @param {string[]} args */
+function run(program, ...args) {
+  const { status, stdout, stderr, error } = spawnSync(program, args, { encoding: "utf8" });
+  assert.equal(status, 0, `${error ?? ""}${stdout}${stderr}`);
+}
+
+/**
+ * Returns a module that compiles only if an entry point still exports each of its types, with all of their members.
+ * @param {string} specifier @param {string} declarations the path of the release's .d.ts file
+ */
+function typeChecks(specifier, declarations) {
+  const types = [...read(declarations).matchAll(/^export (?:type|interface|declare class) (\w+)(<)?/gm)];
+  return [
+    `import type * as Old from "../${declarations}";`,
+    `import type * as New from "${specifier}";`,
+    "type None<Missing extends never> = Missing;",
+    ...types.map(([, name, isGeneric]) => {
+      const type = isGeneric ? `${name}<any>` : name;
+      return `type Check${name} = None<Exclude<keyof Old.${type}, keyof New.${type}>>;`;
+    }),
+  ].join("\n");
+}
+
+test("the exported types remain, and the starters and examples compile", () => {
+  mkdirSync("checks");
+  for (const name of ["backend", "client", "rooms"]) {
+    for (const [subpath, { types }] of Object.entries(JSON.parse(read(`sdk/js/${name}/package.json`)).exports)) {
+      writeFileSync(`checks/${name}-${subpath.slice(2)}.ts`, typeChecks(`@trunkline/${name}${subpath.slice(1)}`, `sdk/js/${name}/${types}`));
+    }
+  }
+
+  // The release's own type tests. Their deliberate errors are allowed to become valid.
+  writeFileSync("examples/trade/typed.ts", read("sdk/js/test/testdata/typed.ts").replace(/^.* \/\/ error: /gm, "// @ts-ignore\n$&"));
+  writeFileSync("checks/serve.ts", read("sdk/js/test/testdata/serve.ts")
+    .replaceAll("../../backend/types/backend.js", "@trunkline/backend").replaceAll("@ts-expect-error", "@ts-ignore"));
+
+  for (const starter of PROJECTS.filter((project) => project.startsWith(TEMPLATES))) {
+    for (const part of ["server", "web"]) cpSync(`${TEMPLATES}/shared/${part}`, `${starter}/${part}`, { recursive: true });
+  }
+  writeFileSync("checks/untyped.d.ts", ["pg", "ws", "react-dom/client"].map((name) => `declare module "${name}";`).join("\n"));
+  writeFileSync("tsconfig.json", JSON.stringify({ ...JSON.parse(read(`${TEMPLATES}/shared/tsconfig.json`)), include: ["checks", ...PROJECTS] }));
+  run("node_modules/.bin/tsc");
+});
+
+for (const project of PROJECTS) {
+  test(`the tests of ${project} pass`, () => {
+    const source = JSON.parse(read(`${project}/package.json`)).scripts.test.split(" ").at(-1);
+    const bundle = `${project}/test.mjs`;
+    run("node_modules/.bin/esbuild", `${project}/${source}`, "--bundle", "--packages=external", "--format=esm", `--outfile=${bundle}`);
+    run(process.execPath, bundle);
+  });
+}
