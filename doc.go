@@ -13,6 +13,9 @@
 //   - [github.com/trunkline-edge/trunkline/agent] connects an existing game server, as 'trunkline agent' does.
 //   - [github.com/trunkline-edge/trunkline/server] runs a node inside another program.
 //
+// The packages admin, server and sdk/sdktest link the Prometheus client. It imports [expvar], which registers /debug/vars on
+// [net/http.DefaultServeMux], so serve public traffic from a mux of your own.
+//
 // All other packages are parts of the node and may change in any release. That includes the other subfolders of these packages.
 //
 // This package only reports the module's version, and starts no goroutines.

@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/admin/internal/profiles"
 	"github.com/trunkline-edge/trunkline/internal/limits/connlimit"
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -216,10 +216,10 @@ func (s *Server) addRoutes() {
 	}
 
 	if s.cfg.Pprof {
-		s.handle("GET /debug/pprof/", pprof.Index)
+		s.handle("GET /debug/pprof/", profiles.Named)
 		s.handle("GET /debug/pprof/cmdline", http.NotFound) // the command line may contain an invite
-		s.handle("GET /debug/pprof/profile", pprof.Profile)
-		s.handle("GET /debug/pprof/symbol", pprof.Symbol)
-		s.handle("GET /debug/pprof/trace", pprof.Trace)
+		s.handle("GET /debug/pprof/profile", profiles.CPU)
+		s.handle("GET /debug/pprof/symbol", profiles.Symbol)
+		s.handle("GET /debug/pprof/trace", profiles.Trace)
 	}
 }
