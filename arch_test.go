@@ -96,6 +96,21 @@ func TestPurePackagesUseNoGoroutineAndNoClock(t *testing.T) {
 	}
 }
 
+// These names compile on Windows, but match no error there.
+func TestSocketErrorsArePortable(t *testing.T) {
+	socketError := regexp.MustCompile(`^E(CONN|ADDR|AFNOSUPPORT|NOBUFS)`)
+	for _, s := range sources(t) {
+		if s.test || s.folder == "internal/network/neterr" || strings.HasSuffix(s.name, "_linux.go") {
+			continue
+		}
+		for n := range ast.Preorder(s.file) {
+			if name, ok := n.(*ast.SelectorExpr); ok && socketError.MatchString(name.Sel.Name) {
+				t.Errorf("%s uses %s: use internal/network/neterr", s.fset.Position(n.Pos()), name.Sel.Name)
+			}
+		}
+	}
+}
+
 func TestFilesAndFunctionsAreShort(t *testing.T) {
 	for _, s := range sources(t) {
 		if s.lines > maxFile {

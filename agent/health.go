@@ -9,10 +9,10 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
@@ -123,7 +123,7 @@ func (h *serverHealth) dialed(err error) {
 	}
 	h.failedAt = time.Now()
 	h.portClosed = isUnreached(err)
-	h.refuses = errors.Is(err, syscall.ECONNREFUSED)
+	h.refuses = errors.Is(err, neterr.ConnRefused)
 	h.setDown()
 	chans.Wake(h.failed)
 }

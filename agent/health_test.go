@@ -6,18 +6,18 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
 var errUnreached = &net.OpError{Op: "dial", Err: io.ErrClosedPipe}
 
-var errNoListener = &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+var errNoListener = &net.OpError{Op: "dial", Err: neterr.ConnRefused}
 
 type healthFixture struct {
 	*serverHealth
@@ -131,7 +131,7 @@ func TestOnlyFailuresOfTheWholeServerCount(t *testing.T) {
 func TestDroppedHandshakeDoesNotCountWhileOtherSessionsAreConnected(t *testing.T) {
 	withHealth(t, func(t *testing.T, h *healthFixture) {
 		h.dialed(nil)
-		for _, err := range []error{io.EOF, &net.OpError{Op: "read", Err: syscall.ECONNRESET}} {
+		for _, err := range []error{io.EOF, &net.OpError{Op: "read", Err: neterr.ConnReset}} {
 			h.dialed(err)
 			h.expectAfter(time.Minute)
 		}

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"slices"
-	"syscall"
 
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -33,7 +33,7 @@ func (s *upstream) crashReason() *sdk.CloseError {
 // isUpgradeLeftOpen reports whether the result of dialServer means that the server may have read the upgrade, and has not answered. That
 // holds for each failure without an answer, except a failed connect, a reset and a broken pipe.
 func isUpgradeLeftOpen(err error) bool {
-	return !isAnswer(err) && !isUnreached(err) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE)
+	return !isAnswer(err) && !isUnreached(err) && !errors.Is(err, neterr.ConnReset) && !errors.Is(err, neterr.BrokenPipe)
 }
 
 // roundTripWithReceipt sends a request like upstream.roundTrip. After a failure, it sets x.wasRead if the process may have read the

@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -79,7 +79,7 @@ func (c *httpConn) Write(p []byte) (int, error) {
 
 func (c *httpConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if errors.Is(err, syscall.ECONNRESET) {
+	if errors.Is(err, neterr.ConnReset) {
 		c.hasDelivered.Store(false)
 	}
 	return n, err

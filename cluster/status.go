@@ -16,6 +16,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -113,7 +114,7 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	}
 	if err != nil {
 		st = NodeStatus{Lease: lease.ID, Region: lease.Region, LastContact: -1, LeaseLeft: -1, Error: describeCallError(err)}
-		st.isDown = errors.Is(err, syscall.ECONNREFUSED)
+		st.isDown = errors.Is(err, neterr.ConnRefused)
 	}
 	st.Node = lease.Node // use the authenticated name instead of trusting the response
 	return st

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 // maxSocketPath is the longest path of a Unix socket that macOS accepts. Linux accepts four more bytes.
@@ -51,7 +51,7 @@ func listenOnSocket(path string) (net.Listener, error) {
 			_ = conn.Close()
 			return nil, fmt.Errorf("%s is in use, probably by another node", path)
 		}
-		if !errors.Is(err, syscall.ECONNREFUSED) {
+		if !errors.Is(err, neterr.ConnRefused) {
 			return nil, err
 		}
 		if err := os.Remove(path); err != nil {

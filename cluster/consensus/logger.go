@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 // ErrPeerJoining is returned by Config.Dial while the peer is still joining the cluster. The replica retries the dial
@@ -63,7 +63,7 @@ func isRoutine(msg string, err error) bool {
 	case "failed to pipeline appendEntries": // raft falls back to a single request, and logs the failure if it persists
 		return true
 	case "failed to decode incoming command":
-		closed := []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, raft.ErrTransportShutdown}
+		closed := []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, neterr.ConnReset, raft.ErrTransportShutdown}
 		return slices.ContainsFunc(closed, func(target error) bool { return errors.Is(err, target) })
 	}
 	return errors.Is(err, ErrPeerJoining)

@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 func TestConnectNoticesTheEndOfAPartitionAtOnce(t *testing.T) {
@@ -31,7 +32,7 @@ func TestConnectReturnsARefusalOrItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), dialTimeout)
 		defer cancel()
-		for _, want := range []error{syscall.ECONNREFUSED, context.DeadlineExceeded} {
+		for _, want := range []error{neterr.ConnRefused, context.DeadlineExceeded} {
 			_, err := connect(ctx, func(ctx context.Context) (net.Conn, error) {
 				if want == context.DeadlineExceeded {
 					<-ctx.Done()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/base/panics"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 // Run serves connections until ctx is done or the listener fails. It then closes all connections and waits for their handlers.
@@ -42,7 +43,7 @@ func (p *Port) Run(ctx context.Context) error {
 
 // isTemporary reports whether Accept should be retried after err: an aborted connection, an interrupt, or a lack of files or memory.
 func isTemporary(err error) bool {
-	known := []error{syscall.ECONNABORTED, syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EINTR}
+	known := []error{neterr.ConnAborted, neterr.TooManyFiles, syscall.ENFILE, neterr.NoBuffers, syscall.ENOMEM, syscall.EINTR}
 	return slices.ContainsFunc(known, func(target error) bool { return errors.Is(err, target) })
 }
 
@@ -108,7 +109,7 @@ func (p *Port) serve(ctx context.Context, c *Conn) {
 // isPeerClosed reports whether err means that the peer closed the connection. This is routine, because a joining node abandons its
 // other dials once the leader has responded.
 func isPeerClosed(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, neterr.ConnReset) || errors.Is(err, neterr.BrokenPipe)
 }
 
 func (p *Port) handle(ctx context.Context, c *Conn, handler Handler) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -58,7 +59,7 @@ func (r *registrar) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.C
 			r.accept(nc, tlsConfig)
 		case ctx.Err() != nil:
 			return nil
-		case os.IsTimeout(err), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
+		case os.IsTimeout(err), errors.Is(err, neterr.TooManyFiles), errors.Is(err, syscall.ENFILE), errors.Is(err, neterr.ConnAborted):
 			r.env.Stats.AcceptsFailed.Add(1)
 			chans.Sleep(ctx, acceptBackoff)
 		default:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 const (
@@ -22,11 +23,11 @@ const (
 
 var (
 	errDown             = errors.New("host is down")
-	errRefused          = os.NewSyscallError("connect", syscall.ECONNREFUSED)
-	errReset            = error(syscall.ECONNRESET)
+	errRefused          = os.NewSyscallError("connect", neterr.ConnRefused)
+	errReset            = error(neterr.ConnReset)
 	errTimeout          = error(syscall.ETIMEDOUT)
-	errAddrInUse        = os.NewSyscallError("bind", syscall.EADDRINUSE)
-	errAddrNotAvailable = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
+	errAddrInUse        = os.NewSyscallError("bind", neterr.AddrInUse)
+	errAddrNotAvailable = os.NewSyscallError("bind", neterr.AddrNotAvailable)
 )
 
 // Host is one machine of a Network.

@@ -3,10 +3,11 @@ package memnet
 import (
 	"io"
 	"os"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 func TestResettingLineBreaksStreamsAndRefusesDials(t *testing.T) {
@@ -16,9 +17,9 @@ func TestResettingLineBreaksStreamsAndRefusesDials(t *testing.T) {
 		n.Line("b", "a").SetReset(true)
 		_, _ = dialed.Write([]byte("x"))
 		_, err := accepted.Read(make([]byte, 1))
-		wantError(t, err, syscall.ECONNRESET)
+		wantError(t, err, neterr.ConnReset)
 		_, err = n.hosts["a"].Dial(t.Context(), "b:7946")
-		wantError(t, err, syscall.ECONNREFUSED)
+		wantError(t, err, neterr.ConnRefused)
 	})
 }
 

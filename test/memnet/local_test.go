@@ -5,9 +5,10 @@ import (
 	"io"
 	"net"
 	"os"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 func TestOnlyATestInFakeTimeGetsSocketsInMemory(t *testing.T) {
@@ -30,7 +31,7 @@ func TestResetIsAnErrorForThePeer(t *testing.T) {
 	test := func(t *testing.T) {
 		accepted, dialed := Pair(t)
 		Reset(accepted)
-		if _, err := io.ReadAll(dialed); !errors.Is(err, syscall.ECONNRESET) {
+		if _, err := io.ReadAll(dialed); !errors.Is(err, neterr.ConnReset) {
 			t.Errorf("got %v, want a reset", err)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 // newStreamPair returns a network with hosts a and b, and both ends of a stream from a to b.
@@ -154,7 +156,7 @@ func TestBlockedStreamTimesOut(t *testing.T) {
 		n.Heal()
 		b.Write([]byte("y")) // a has timed out, so it responds with a reset
 		_, err = b.Read(make([]byte, 1))
-		wantError(t, err, syscall.ECONNRESET)
+		wantError(t, err, neterr.ConnReset)
 	})
 }
 
@@ -178,7 +180,7 @@ func TestKilledHostIsSilent(t *testing.T) {
 		a.Write([]byte("x"))
 		n.hosts["b"].Start()
 		_, err = a.Read(make([]byte, 1))
-		wantError(t, err, syscall.ECONNRESET)
+		wantError(t, err, neterr.ConnReset)
 		must(n.hosts["b"].Listen(":7946"))(t)
 		must(n.hosts["a"].Dial(t.Context(), "b:7946"))(t)
 	})
@@ -196,7 +198,7 @@ func TestResetFromAClosedPeerFollowsItsData(t *testing.T) {
 		}
 		synctest.Wait()
 		_, err := a.Write([]byte("again"))
-		wantError(t, err, syscall.ECONNRESET)
+		wantError(t, err, neterr.ConnReset)
 	})
 }
 
@@ -206,7 +208,7 @@ func TestWritesToAClosedPeerEndAtTheWindow(t *testing.T) {
 			_, a, b := newStreamPair(t, path)
 			b.Close()
 			_, err := a.Write(make([]byte, 2*windowSize))
-			wantError(t, err, syscall.ECONNRESET)
+			wantError(t, err, neterr.ConnReset)
 		})
 	}
 }
@@ -216,9 +218,9 @@ func TestCrashedProcessIsResetByItsKernel(t *testing.T) {
 		n, a, _ := newStreamPair(t, Path{})
 		n.hosts["b"].Crash()
 		_, err := a.Read(make([]byte, 1))
-		wantError(t, err, syscall.ECONNRESET)
+		wantError(t, err, neterr.ConnReset)
 		_, err = n.hosts["a"].Dial(t.Context(), "10.0.0.2:7946")
-		wantError(t, err, syscall.ECONNREFUSED)
+		wantError(t, err, neterr.ConnRefused)
 		must(n.hosts["b"].Listen("10.0.0.2:7946"))(t)
 		must(n.hosts["a"].Dial(t.Context(), "10.0.0.2:7946"))(t)
 	})
@@ -232,7 +234,7 @@ func TestBreakResetsBothEnds(t *testing.T) {
 		}
 		for _, c := range []net.Conn{a, b} {
 			_, err := c.Read(make([]byte, 1))
-			wantError(t, err, syscall.ECONNRESET)
+			wantError(t, err, neterr.ConnReset)
 			c.Close()
 		}
 		if len(n.conns) != 0 {
@@ -276,10 +278,10 @@ func TestBindingAsAnOperatingSystemWould(t *testing.T) {
 		t.Errorf("port 0 gave %s", got)
 	}
 	_, err := h.Listen(ln.Addr().String())
-	wantError(t, err, syscall.EADDRINUSE)
+	wantError(t, err, neterr.AddrInUse)
 	must(h.ListenPacket(ln.Addr().String()))(t)
 	_, err = h.Listen("10.0.0.2:1")
-	wantError(t, err, syscall.EADDRNOTAVAIL)
+	wantError(t, err, neterr.AddrNotAvailable)
 	for _, bad := range []string{"10.0.0.1", "nowhere:1", "10.0.0.1:70000", "10.0.0.1:http"} {
 		if _, err := h.Listen(bad); err == nil {
 			t.Errorf("%s was bound", bad)

@@ -3,10 +3,11 @@ package memnet
 import (
 	"io"
 	"net"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 func TestKillClosesOnlyTheSocketsOfOneProcess(t *testing.T) {
@@ -36,7 +37,7 @@ func TestKillClosesOnlyTheSocketsOfOneProcess(t *testing.T) {
 		_, err = victim.Listen(":81")
 		wantError(t, err, errDown)
 		_, err = b.Dial(t.Context(), "a:81")
-		wantError(t, err, syscall.ECONNREFUSED)
+		wantError(t, err, neterr.ConnRefused)
 		must(spared.Write([]byte("still here")))(t)
 	})
 }

@@ -5,10 +5,10 @@ import (
 	"net"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 const (
@@ -266,7 +266,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	for {
 		until, err := c.checkState(c.writeDeadline)
 		if err == nil && c.fin {
-			err = syscall.EPIPE
+			err = neterr.BrokenPipe
 		}
 		for err == nil && written < len(b) && c.peer.size < windowSize {
 			k := min(len(b)-written, maxSegmentSize, windowSize-c.peer.size)
