@@ -19,6 +19,7 @@ import { explain } from "./network/explain.js";
 import { Backoff } from "./network/nearer.js";
 import { Kinds } from "./room/kinds.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
+import { safeLog } from "./log.js";
 import { DEGRADED } from "./commit/monitor.js";
 import { NodeDialer, waitAtMost } from "./network/nodes.js";
 import { DialError } from "./network/outbound.js";
@@ -95,7 +96,8 @@ export { issueToken } from "./token.js";
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
  * @property {boolean} [retryPosts] whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
  *   that handler learns of the failure at once
- * @property {Log} [log] the logger for connection events and exceptions, `console` by default
+ * @property {Log} [log] the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
+ *   `%` is doubled in a message that an exception follows
  */
 
 /**
@@ -109,8 +111,9 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an accepted session ends
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection and may still resume, or has
  *   not answered its node for a few seconds
- * @property {(room: Room<R, S>, session: Session<S>, ...info: { gap: boolean }[]) => unknown} [reconnect] runs when the client is back after
- *   `disconnect`, always with one `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
+ * @property {((room: Room<R, S>, session: Session<S>, info?: any) => unknown)
+ *   & ((room: Room<R, S>, session: Session<S>, info: { gap: boolean }) => unknown)} [reconnect] runs when the client is back after
+ *   `disconnect`, always with `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`
  * @property {(room: Room<R, S>) => unknown} [rejoined] runs once after `load`, when all users who were connected at the room's last commit have
  *   joined again, and at the latest after `rejoinWait`
  * @property {(room: Room<R, S>, session: Session<S>, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
@@ -239,7 +242,7 @@ export class Backend {
     this.#fixedNodes = Boolean(options.fixedNodes);
     this.#stayAtNode = Boolean(options.stayAtNode);
     this.#region = new BackendRegion(this.#registration.texts[1]);
-    this.#router = new Router(kinds, log, {
+    this.#router = new Router(kinds, safeLog(log), {
       maxMessage: this.#registration.maxMessage,
       grace: this.#registration.grace,
       keep: checkInteger("keep", keep, 1, 32 << 20),
