@@ -72,9 +72,10 @@ export declare class Room<RoomData = any, SessionData = any> {
      * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
      * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
      *
-     * A handler that awaits the result blocks its room, so two rooms that ask each other wait until one gets a `TimeoutError`. The promise
-     * also rejects if the tunnel breaks or this room leaves meanwhile. The request may then have taken effect. If the backend's stop or the
-     * loss of its tunnel ends the call, and the handler throws, the room is reloaded and handles the same message, post or alarm again.
+     * A handler that awaits the result blocks its room, so two rooms that ask each other wait until one gets a `TimeoutError`, unless
+     * they set `whileWaiting`. The promise also rejects if the tunnel breaks or this room leaves meanwhile. The request may then have taken
+     * effect. If the backend's stop or the loss of its tunnel ends the call, and the handler throws, the room is reloaded and handles the
+     * same message, post or alarm again.
      * @param {string} target the name or ID of a room of the same app, which is loaded if necessary
      * @param {string} [path] the path within the room, with an optional query
      * @param {FetchOptions} [options]
