@@ -54,3 +54,19 @@ test("a user does not wait if no other room is active", async () => {
 test("many ordinary users may keep the thread busy", async () => {
   assert.equal((await flood({ users: Array.from({ length: 50 }, (_, i) => `user${i}`), count: 50, cost: 4 })).time, 10_000);
 });
+
+test("a user's debt from other rooms does not block a shared room", async () => {
+  const handled = [], { receive } = startRouter({
+    load: (room) => room.id === "2" && room.every(10, () => {}),
+    message(room, { user }) {
+      if (room.id !== "2") block(1000);
+      handled.push([user, Date.now()]);
+    },
+  });
+  const eve = { channel: 2, user: Buffer.from("eve") }, alone = { ...eve, channel: 3, room: 3n }, data = { type: DATA, seq: 1, payload: Buffer.of(1) };
+  receive(open, { ...open, ...eve }, { ...open, ...alone }, { ...data, ...alone });
+  await until(() => handled.length);
+  receive({ ...data, ...eve }, data);
+  await until(() => handled.length === 3);
+  assert.deepEqual(handled[2], ["Zoë", handled[0][1]]);
+});

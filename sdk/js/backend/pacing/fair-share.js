@@ -15,7 +15,7 @@ const CONTENTION_MS = 1000;
 const SWEEP_MS = 10_000;
 
 /**
- * Limits each user, across all rooms, to half of the thread while other rooms are active. Time that a user's handlers block the thread is a
+ * Limits each user to half of the thread while other rooms are active. Time that a user's handlers block the thread is a
  * debt, which is paid off in spare time, when no user's handler runs. Several greedy users thus cannot fill each other's pauses.
  */
 export class FairShare {
@@ -57,8 +57,8 @@ export class FairShare {
    */
   charge(user, room) {
     this.#settle();
-    this.#payers.set(room, user);
-    this.#payer = user;
+    this.#payer = accountOf(user, room);
+    this.#payers.set(room, this.#payer);
     this.#since = performance.now();
     if (this.#awaitsDrain) return;
     this.#awaitsDrain = true;
@@ -86,9 +86,9 @@ export class FairShare {
     for (const [other, paidAt] of this.#paidAt) if (paidAt <= now) this.#paidAt.delete(other);
   }
 
-  /** Returns the milliseconds for which a user's next handler must wait. @param {string} user */
-  delayFor(user) {
-    const until = Math.min((this.#paidAt.get(user) ?? 0) - BURST_MS, this.#contendedUntil);
+  /** Returns the milliseconds for which a user's next handler must wait. @param {string} user @param {RoomState} room */
+  delayFor(user, room) {
+    const until = Math.min((this.#paidAt.get(accountOf(user, room)) ?? 0) - BURST_MS, this.#contendedUntil);
     return until > 0 ? Math.max(until - this.#spareTime, 0) : 0;
   }
 
@@ -100,6 +100,16 @@ export class FairShare {
 
   /** @param {string} user @param {RoomState} room */
   async #sleep(user, room) {
-    for (let ms = this.delayFor(user); ms && room.runsHandlers; ms = this.delayFor(user)) await sleep(Math.ceil(ms));
+    for (let ms = this.delayFor(user, room); ms && room.runsHandlers; ms = this.delayFor(user, room)) await sleep(Math.ceil(ms));
   }
+}
+
+/**
+ * A wait blocks the whole room. A room with other users therefore waits only for debt that was run up in it, while all the rooms that a user
+ * has alone share one debt.
+ * @param {string} user @param {RoomState} room
+ */
+function accountOf(user, room) {
+  for (const session of room.sessions.present.keys()) if (session.user !== user) return `${room.api.id}\n${user}`;
+  return user;
 }

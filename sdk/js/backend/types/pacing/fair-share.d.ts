@@ -1,7 +1,7 @@
 import type { RoomState } from "../room/room.js";
 import type { Stalls } from "../room/stalls.js";
 /**
- * Limits each user, across all rooms, to half of the thread while other rooms are active. Time that a user's handlers block the thread is a
+ * Limits each user to half of the thread while other rooms are active. Time that a user's handlers block the thread is a
  * debt, which is paid off in spare time, when no user's handler runs. Several greedy users thus cannot fill each other's pauses.
  */
 export declare class FairShare {
@@ -16,8 +16,8 @@ export declare class FairShare {
      * @param {string} user @param {RoomState} room
      */
     charge(user: string, room: RoomState): void;
-    /** Returns the milliseconds for which a user's next handler must wait. @param {string} user */
-    delayFor(user: string): number;
+    /** Returns the milliseconds for which a user's next handler must wait. @param {string} user @param {RoomState} room */
+    delayFor(user: string, room: RoomState): number;
     /** Blocks a room until a user's next handler may run, and the backend has a lease. @param {string} user @param {RoomState} room */
     wait(user: string, room: RoomState): Promise<void>;
 }
