@@ -156,3 +156,17 @@ test("asked methods that keep asking each other fail", async (t) => {
   await assert.rejects(game.as("ann").bag("a").visit(["b", "bounce", "a"]), { outcome: "failed" });
   assert.match(game.failures.join(), /keep asking each other/);
 });
+
+test("an ask waits for a create that is blocked in an unrelated ask", async (t) => {
+  class Club extends Room {
+    create = call(() => this.ask(Bag, "b").pause());
+    name() { return "chess"; }
+  }
+  let resume;
+  meet = () => new Promise((resolve) => resume = resolve);
+  const game = await start(t, { bag: Bag, club: Club }), created = game.as("ann").club("1").create();
+  await until(() => resume);
+  const asked = game.app.request("club:1", '?ask=["name"]');
+  await game.do("bag", "c", () => resume());
+  assert.deepEqual([await (await asked).json(), await created], [{ value: "chess" }, undefined]);
+});

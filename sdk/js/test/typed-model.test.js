@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Room, refuse } from "../rooms/server/rooms.js";
+import { Room, copy, refuse } from "../rooms/server/rooms.js";
 import { describeBuiltins, loadAlone, seeded } from "./typed.js";
 
 const SEEDS = Number(process.env.SEEDS ?? 6), ROOMS = 4, FUNCTIONS = 60, MAX_STATE = 3000;
@@ -46,7 +46,7 @@ class Script {
   constant() {
     const constant = this.pick(this.constants) ?? {};
     this.constants = [];
-    return this.pick([constant, constant, [constant], { b: constant }]);
+    return this.pick([constant, constant, [constant], { b: constant }, copy(constant)]);
   }
 
   writeWithClientKeys() {
@@ -108,19 +108,23 @@ async function play(seed, constants, ends) {
   for (let i = 0; i < FUNCTIONS && saved.length < MAX_STATE; i++) {
     const name = `seed ${seed}, function ${i}`, model = { state: JSON.parse(saved) };
     const result = await Promise.resolve().then(() => new Script(name, model, newConstants(), true).run()).catch((error) => error);
-    const expected = Array.isArray(result) ? result : result.code ?? "failed";
-    if (Array.isArray(result)) saved = JSON.stringify(model.state);
-    ends.add(Array.isArray(result) ? "returned" : result.message);
-
     const outcome = await room.run((object) => new Script(name, object, constants, false).run()).catch((error) => ({ error }));
-    assert.deepEqual(outcome.value ?? outcome.refused ?? "failed", expected, outcome.error ?? name);
+
+    // Functions that await while they hold the same constant may fail, but must then change nothing.
+    if (/^state\S* is an object that two rooms use/.test(outcome.error?.cause.message)) {
+      ends.push("conflict");
+    } else {
+      assert.deepEqual(outcome.value ?? outcome.refused ?? "failed", Array.isArray(result) ? result : result.code ?? "failed", outcome.error ?? name);
+      if (Array.isArray(result)) saved = JSON.stringify(model.state);
+      ends.push(Array.isArray(result) ? "returned" : result.message);
+    }
     assert.equal(JSON.stringify(room.state), saved, name);
   }
 }
 
 // Each room behaves as if it had its own copy of every constant, and no function changes a constant or a prototype.
 test("random functions in several rooms match a plain model", async () => {
-  const builtins = describeBuiltins(), ends = new Set();
+  const builtins = describeBuiltins(), ends = [];
   for (let seed = 0; seed < SEEDS; seed++) {
     const constants = newConstants();
     await Promise.all(Array.from({ length: ROOMS }, (_, room) => play(`${seed}.${room}`, constants, ends)));
@@ -128,5 +132,6 @@ test("random functions in several rooms match a plain model", async () => {
     assert.deepEqual(constants.map(Object.getOwnPropertyDescriptors), newConstants().map(Object.getOwnPropertyDescriptors));
     assert.deepEqual(describeBuiltins(), builtins);
   }
-  assert.deepEqual([...ends].sort(), ["a bug", "missing", "no", "returned", "the write would leave the state"]);
+  assert.deepEqual([...new Set(ends)].sort(), ["a bug", "conflict", "missing", "no", "returned", "the write would leave the state"]);
+  assert.ok(ends.filter((end) => end === "conflict").length < ends.length / 10);
 });

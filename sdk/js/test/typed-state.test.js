@@ -27,6 +27,8 @@ test("a constant that is assigned and then changed stays intact, however the fun
     (room) => (room.state = { board: EMPTY }, room.state.board),
     (room) => Object.assign(room.state, { board: EMPTY }).board,
     (room) => room.state.board ??= EMPTY,
+    (room) => room.state.board ??= room.state.list && EMPTY,
+    (room) => (room.state.board ??= {}, { rows: room.state.board.rows ??= EMPTY.rows }),
   ];
   for (const place of ways) {
     const room = loadAlone(Game), play = (end) => room.run((object) => (place(object).rows[1].push(7), end()));
@@ -71,12 +73,35 @@ test("rooms that use one constant while another awaits each keep their own write
     cells[i]++;
     return state.list.indexOf(EMPTY);
   }));
-  await rooms[2].run(({ state }) => state.list.push(EMPTY));
+  await rooms[2].run(({ state }) => state.list.push(EMPTY, copy(EMPTY)));
+  assert.deepEqual(rooms[2].state.list[2], { cells: [0, 0, 0] });
   const fresh = loadAlone(class extends Room { state = { list: [{}, EMPTY] }; });
   wait.open();
   assert.deepEqual(await Promise.all(runs), [{ value: 1 }, { value: 1 }]);
   assert.deepEqual([...rooms, fresh].map(({ state }) => state.list[1].cells), [[2, 0, 0], [0, 2, 0], [0, 0, 0], [0, 0, 0]]);
   assert.deepEqual(EMPTY, { cells: [0, 0, 0] });
+});
+
+test("a constant that an awaiting room only reads keeps its identity elsewhere, and can be changed by a synchronous function", async () => {
+  const SWORD = { wear: 0 }, first = loadAlone(Game), second = loadAlone(Game), wait = gate();
+  const running = first.run(({ state }) => (state.item = SWORD, state.item.wear, wait));
+  await second.run(({ state }) => {
+    state.list = [{}, SWORD];
+    assert.ok(state.list[1] === SWORD);
+    state.list[state.list.indexOf(SWORD)].wear++;
+  });
+  wait.open();
+  await running;
+  assert.deepEqual([first.state.item, second.state.list[1], SWORD], [{ wear: 0 }, { wear: 1 }, { wear: 0 }]);
+});
+
+test("a function that has timed out no longer holds a shared object", async () => {
+  const CONFIG = { price: 1 }, room = loadAlone(Game, { functionTimeout: 1 });
+  let error;
+  room.run(({ state }) => (state.config = CONFIG, state.config.price, gate())).catch((thrown) => error = thrown);
+  await until(() => error);
+  CONFIG.price = 2;
+  assert.deepEqual(await room.run(({ state }) => (state.config ??= CONFIG, state.config.price)), { value: 2 });
 });
 
 test("two rooms that hold the same constant through ??= may read it, but a write fails with the path", async () => {
@@ -117,6 +142,7 @@ test("a function that times out changes neither its room nor a constant", async 
   }).catch((thrown) => error = thrown);
   await until(() => error);
   assert.deepEqual([Date.now() - began, error.cause.name, EMPTY], [5000, "TimeoutError", []]);
+  assert.match(error.cause.message, /^test\.act exceeded/);
   wait.open();
   await until(() => hasFinished);
   assert.deepEqual([room.state, EMPTY], [new Game().state, []]);
@@ -144,6 +170,12 @@ test("a client's key never changes a built-in object", async () => {
   }
   await assert.rejects(room.run(({ state }) => state.units["__proto__"].life = 1, "read"), /Object\.prototype\.life/);
   await assert.rejects(room.run(({ state }) => state.units.orc.life["__proto__"].life = 1), /Number\.prototype\.life/);
+  for (const write of [
+    ({ state }) => void (state.units["hasOwnProperty"]["__proto__"] = {}),
+    ({ state }) => void (state.units["constructor"]["values"] = state.units["constructor"]["entries"]),
+    ({ state }) => state.units["constructor"]["keys"].life = 1,
+    ({ state }) => state.units.orc.life["__proto__"]["toFixed"] = 1,
+  ]) await assert.rejects(room.run(write), /went to the built-in/);
   assert.deepEqual([describeBuiltins(), (1).life], [before, undefined]);
 
   await room.run(({ state }) => (state.units.constructor = { life: 1 }, state.units.constructor.life++));
@@ -186,17 +218,16 @@ test("an object at two paths gets one warning, and one that only moves gets none
 test("a constant that is changed without going through the state gets a warning", async () => {
   const EMPTY = [], room = loadAlone(Game);
   for (const card of [1, 2]) await room.run(({ state }) => (EMPTY.push(card), state.list = EMPTY));
-  assert.match(room.warnings.join(), /state\.list was assigned an object that .* has changed/);
+  assert.match(room.warnings.join(), /state\.list was assigned a shared object that has changed/);
 });
 
-test("filling a new list does not scan it at every step", async () => {
-  const room = loadAlone(Game), CELL = { x: 0 };
+test("a loop over a new list neither scans it at every step nor changes its identity", async () => {
   let scans = 0;
-  await room.run(({ state }) => {
-    state.list = [{ get x() { return ++scans; } }];
+  await loadAlone(Game).run(({ state }) => {
+    const list = [{ get x() { return ++scans; } }];
+    state.list = list;
     for (let x = 1; x < 3000; x++) state.list.push({ x });
-    state.list.push(CELL);
-    state.list[state.list.indexOf(CELL)].x = 3000;
+    assert.ok(state.list === list);
   });
-  assert.deepEqual([scans < 500, room.state.list[3000], CELL], [true, { x: 3000 }, { x: 0 }]);
+  assert.ok(scans < 100, `${scans} scans`);
 });

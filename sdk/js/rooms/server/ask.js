@@ -1,6 +1,7 @@
 // Sends and answers an `ask`, with which a room calls a method of another room that only reads. It is a GET request, which the node
 // repeats after a crash and a rollout allows.
 
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Refusal } from "../shared/errors.js";
 import { decodeUse } from "./posts.js";
 /** @import { Caller } from "@trunkline/backend" */
@@ -12,6 +13,7 @@ import { decodeUse } from "./posts.js";
 const STATUS_OF_REFUSAL = 422;
 /** Counts the asks in a chain. Methods that ask each other in a circle fail beyond MAX_DEPTH, instead of recursing forever. */
 const DEPTH_HEADER = "ask-depth", MAX_DEPTH = 8;
+const CREATE_WAIT_MS = 2000;
 
 /** @param {Host} host @param {string} target @param {string} question @param {Run} run */
 export async function askRoom(host, target, question, run) {
@@ -46,12 +48,19 @@ export async function answer(host, request, caller, moment) {
  */
 async function answerWhileBlocked(host, request, caller) {
   if (depthOf(request) >= MAX_DEPTH) return new Response("the asked methods keep asking each other", { status: 508 });
+  if (host.publisher.committed.phase === "missing") await awaitCreate(host);
   try {
     return await answer(host, request, caller, host.publisher.committed);
   } catch (error) {
     host.report(error);
     return new Response("the asked method threw; see the backend's log", { status: 500 });
   }
+}
+
+/** Gives a running `create` time to commit, because "not-found" would be premature. @param {Host} host */
+async function awaitCreate({ room }) {
+  await Promise.race([room.committed(), sleep(CREATE_WAIT_MS, undefined, { ref: false })]);
+  await nextTurn(); // the Publisher learns of the same commit
 }
 
 /** @param {Request} request */

@@ -1,59 +1,64 @@
 // A key such as "constructor" leads from plain data to JavaScript's built-in objects. Hiding those would break code that compares
 // constructors, as deep equality does, so writes to them are detected and reverted instead.
 
-/** @typedef {{ path: string, object: any, keys: string[], values: unknown[], descriptors: PropertyDescriptorMap }} Baseline */
+const { getPrototypeOf, hasOwn, keys: keysOf } = Object; // a write may have replaced the originals
 
-/** Records the built-in objects and methods that plain data inherits. @returns {Baseline[]} */
-function record() {
-  /** @type {Map<any, string>} */
-  const paths = new Map([Object, Array, Function, String, Number, Boolean].map((type) => [type, type.name]));
-  const baselines = [];
-  for (const [object, path] of paths) {
-    const descriptors = Object.getOwnPropertyDescriptors(object), keys = Object.keys(descriptors).filter((key) => descriptors[key].writable);
-    baselines.push({ path, object, keys, values: keys.map((key) => object[key]), descriptors });
-    for (const [key, { value }] of Object.entries(descriptors)) {
-      const isInherited = key === "prototype" || [Object, Array, Function].some((type) => object === type.prototype);
-      if (isInherited && Object(value) === value && !paths.has(value)) paths.set(value, `${path}.${key}`);
-    }
-  }
-  return baselines;
-}
-
+/** The built-in objects that plain data leads to, with their paths. @type {Map<any, string>} */
+let paths = new Map();
 /** @type {Baseline[]} */
 let baselines = [];
+/** The prototypes that a string, number or boolean leads to. They are checked after every function. @type {Baseline[]} */
+let prototypes = [];
+
+/** The intact content of one built-in object. */
+class Baseline {
+  /** @param {any} object */
+  constructor(object) {
+    this.object = object;
+    this.prototype = getPrototypeOf(object);
+    this.descriptors = Object.getOwnPropertyDescriptors(object);
+    this.keys = keysOf(this.descriptors).filter((key) => this.descriptors[key].writable);
+    this.values = this.keys.map((key) => object[key]);
+  }
+
+  /** Reverts the object, and returns the path of one damaged property, if any. */
+  revert() {
+    const { object, keys, values, descriptors } = this;
+    let damaged;
+    if (getPrototypeOf(object) !== this.prototype) {
+      Reflect.setPrototypeOf(object, this.prototype);
+      damaged = "__proto__";
+    }
+    for (let i = 0; i < keys.length; i++) {
+      const value = object[keys[i]];
+      if (value === values[i] || isPolyfill(value)) continue;
+      Reflect.defineProperty(object, keys[i], descriptors[keys[i]]);
+      damaged = keys[i];
+    }
+    for (const key of keysOf(object)) {
+      if (hasOwn(descriptors, key) || isPolyfill(object[key])) continue;
+      Reflect.deleteProperty(object, key);
+      damaged = key;
+    }
+    return damaged === undefined ? undefined : `${paths.get(object)}.${damaged}`;
+  }
+}
+
+/** Only the program can supply a function that is not built in. @param {unknown} value */
+const isPolyfill = (value) => typeof value === "function" && !paths.has(value);
 
 /** Accepts the built-in objects as the program has set them up. */
 export function recordBuiltins() {
-  baselines = record();
-}
-
-/** Reverts all data that was written to built-in objects, and returns the path of one such write. Functions stay, since polyfills add them. */
-function revert() {
-  let damaged;
-  for (const { path, object, keys, values, descriptors } of baselines) {
-    for (let i = 0; i < keys.length; i++) {
-      const value = object[keys[i]];
-      if (value === values[i] || typeof value === "function") continue;
-      Reflect.defineProperty(object, keys[i], descriptors[keys[i]]);
-      damaged ??= `${path}.${keys[i]}`;
-    }
-    for (const key of Object.keys(object)) {
-      if (Object.hasOwn(descriptors, key) || typeof object[key] === "function") continue;
-      Reflect.deleteProperty(object, key);
-      damaged ??= `${path}.${key}`;
+  const types = [Object, Array, Function, String, Number, Boolean];
+  paths = new Map(types.map((type) => [type, type.name]));
+  for (const type of types) paths.set(type.prototype, `${type.name}.prototype`);
+  for (const [object, path] of [...paths]) {
+    for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(object))) {
+      if (isPolyfill(value)) paths.set(value, `${path}.${key}`);
     }
   }
-  return damaged;
-}
-
-/** The prototypes that a string, number or boolean in the state leads to. */
-const PROTOTYPES = [Object, String, Number, Boolean, Function].map((type) => type.prototype);
-
-/** A quick test for the usual damage. Nearly every function reads a primitive, and `revert` is too slow to run for all of them. */
-function looksDamaged() {
-  if (PROTOTYPES.some((prototype) => Object.keys(prototype).length)) return true;
-  const { toString, valueOf, hasOwnProperty } = Object.prototype;
-  return typeof toString !== "function" || typeof valueOf !== "function" || typeof hasOwnProperty !== "function";
+  baselines = [...paths.keys()].map((object) => new Baseline(object));
+  prototypes = baselines.filter(({ object }) => types.some((type) => type !== Array && type.prototype === object));
 }
 
 /** Attributes writes to built-in objects to the function that made them, although the functions of several rooms interleave. */
@@ -69,10 +74,7 @@ export class BuiltinWatch {
     const suspect = BuiltinWatch.#suspect;
     if (!suspect) return;
     BuiltinWatch.#suspect = undefined;
-    const damaged = revert();
-    if (!damaged) return;
-    suspect.#error ??= new TypeError(`a write through ${suspect.#path?.()} went to the built-in ${damaged}, and was undone; ` +
-      "check keys that clients choose with Object.hasOwn");
+    suspect.#revert(baselines);
   }
 
   /** Call it before the function gets a value that leads to built-in objects. @param {() => string} [path] of that value */
@@ -86,9 +88,18 @@ export class BuiltinWatch {
 
   /** Reverts the function's writes to built-in objects, and throws if there were any. */
   check() {
-    if (!this.#path && !looksDamaged()) return;
-    this.arm(this.#path);
+    const isSettled = BuiltinWatch.#suspect === this;
     BuiltinWatch.#settle();
+    if (!isSettled) this.#revert(this.#path ? baselines : prototypes);
     if (this.#error) throw this.#error;
+  }
+
+  /** @param {Baseline[]} list */
+  #revert(list) {
+    let damaged;
+    for (const baseline of list) damaged = baseline.revert() ?? damaged;
+    if (!damaged) return;
+    this.#error ??= new TypeError(`a write through ${this.#path?.() ?? "state"} went to the built-in ${damaged}, and was undone; ` +
+      "check keys that clients choose with Object.hasOwn");
   }
 }

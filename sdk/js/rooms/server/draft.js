@@ -6,10 +6,10 @@ import { Loans } from "./loans.js";
 /** @import { BuiltinWatch } from "./builtins.js" */
 
 /**
- * Every read of a borrowed object scans it. Once the scans of one object have visited MAX_SCANNED values, it gets a proxy instead, so that
- * filling a new list takes linear time. The first FREE_SCAN values of a scan do not count, so small objects always keep their identity.
+ * A read of a borrowed object scans it for objects that were attached since. To keep loops linear, scans have a budget in values: each
+ * object starts with SCAN_BUDGET and FREE_SCANS whole scans, and each read adds SCAN_PER_READ.
  */
-const MAX_SCANNED = 100_000, FREE_SCAN = 64;
+const SCAN_BUDGET = 2000, FREE_SCANS = 4, SCAN_PER_READ = 2;
 
 /** Freezes an object or array. It first deletes undefined properties, which would be gone after the next load. @param {any} container */
 function settle(container) {
@@ -36,13 +36,14 @@ export class Draft {
   #root;
   /** The guards by their targets. @type {Map<object, Guard>} */
   #guards = new Map();
-  #loans = new Loans((object) => this.#classify(object));
-  /** The cost of each borrowed object's scans so far. @type {Map<object, number> | undefined} */
-  #scanned;
+  /** @type {Map<object, { size: number, budget: number }> | undefined} */
+  #scans;
 
   /** @param {object} before @param {BuiltinWatch} builtins */
   constructor(before, builtins) {
     this.builtins = builtins;
+    /** @type {Loans} */
+    this.loans = new Loans((object) => this.#classify(object));
     this.#before = before;
     this.#root = new Guard(this, createDraft({ state: before }));
   }
@@ -58,27 +59,26 @@ export class Draft {
 
   /**
    * Returns what the function gets when it reads an object.
-   * @param {object} value @param {Guard} parent @param {string} key @param {() => string} [heldAt] as for `Loans.borrow`
+   * @param {object} value @param {Guard} parent @param {string} key @param {boolean} [isHeld] as for `Loans.borrow`
    */
-  expose(value, parent, key, heldAt) {
+  expose(value, parent, key, isHeld = false) {
     const target = this.unwrap(value), known = this.#guards.get(target);
     if (known) return known.proxy;
     if (isDraft(target) && !guardOf(target)) return this.#guard(target, parent, key);
     if (!isContainer(target)) return target;
 
-    this.#scanned ??= new Map();
-    const { object, size } = this.#loans.borrow(target, heldAt);
-    const scanned = (this.#scanned.get(object) ?? 0) + Math.max(size - FREE_SCAN, 0);
-    if (parent === this.#root || scanned > MAX_SCANNED) return this.#guard(object, parent, key);
-    if (scanned) this.#scanned.set(object, scanned);
-    this.builtins.arm(() => parent.pathTo(key));
+    const path = () => parent.pathTo(key), isFirstRead = !isHeld && !this.#scans?.has(target);
+    const object = isHeld ? this.loans.borrow(target, path, true).object : this.#borrow(target, path);
+    // The state itself and a field that starts out empty are about to be filled, and a guard sees what goes into them.
+    if (parent === this.#root || isFirstRead && !Array.isArray(parent.target) && isEmpty(object)) return this.#guard(object, parent, key);
+    this.builtins.arm(path);
     return object;
   }
 
   /** Returns the one representation that a value has inside the draft. @param {unknown} value @returns {any} */
   unwrap(value) {
     const guard = guardOf(value);
-    return guard?.draft === this ? guard.target : this.#loans.resolve(value);
+    return guard?.draft === this ? guard.target : this.loans.resolve(value);
   }
 
   /**
@@ -87,7 +87,6 @@ export class Draft {
    * @param {(topic: string, warning: string) => void} warn
    */
   finish(warn) {
-    this.#loans.checkConflicts();
     if (this.hasAssignedObjects) this.#detach(warn);
     try {
       return seal(current(this.#root.target).state, this.#before);
@@ -97,27 +96,35 @@ export class Draft {
     }
   }
 
-  /** Returns the path of a frozen object that the function has added, if any. Call it only after the function has failed. */
+  /** Returns the paths of the frozen objects that the function has added. Call it only after the function has failed. */
   findFrozen() {
-    return this.#detach(() => {}).frozenPath;
+    return this.#detach(() => {}).frozenPaths;
   }
 
-  /**
-   * Undoes the function's writes to objects outside the room.
-   * @param {PromiseLike<unknown>} [running] a function that has timed out. It keeps its loans, and its later writes are undone when it ends
-   */
-  close(running) {
-    const end = () => this.#loans.end();
-    if (!running) return end();
-    this.#loans.restore();
-    running.then(end, end);
+  /** Undoes the function's writes to objects outside the room. */
+  close() {
+    this.loans.end();
+    this.#scans = undefined;
+  }
+
+  /** @param {object} target @param {() => string} path */
+  #borrow(target, path) {
+    this.#scans ??= new Map();
+    const last = this.#scans.get(target);
+    if (last) last.budget += SCAN_PER_READ;
+    if (last && last.budget < last.size) return target;
+
+    const { object, size } = this.loans.borrow(target, path, false);
+    this.#scans.set(object, { size, budget: last ? last.budget - size : SCAN_BUDGET + FREE_SCANS * size });
+    return object;
   }
 
   /** @param {(topic: string, warning: string) => void} warn */
   #detach(warn) {
     const detachment = new Detachment(warn, {
       unwrap: (value) => this.unwrap(value),
-      contentOf: (object) => this.#loans.contentOf(object),
+      hasAwaited: this.loans.hasAwaited,
+      contentOf: (object) => this.loans.contentOf(object),
       touchedKeysOf: (object) => isDraft(object) && !guardOf(object) ? this.#guards.get(object)?.touched ?? [] : undefined,
     });
     this.#root.target.state = detachment.detach(this.#root.target.state);
@@ -138,3 +145,6 @@ export class Draft {
     return guard.proxy;
   }
 }
+
+/** @param {object} container */
+const isEmpty = (container) => !(Array.isArray(container) ? container : Object.keys(container)).length;

@@ -1,7 +1,8 @@
 import { inspect } from "node:util";
 import { isDraft } from "immer";
 import { step } from "../shared/json.js";
-import { FORBIDDEN_KEY, shallowCopy } from "./loans.js";
+import { FORBIDDEN_KEY } from "./loans.js";
+import { shallowCopy } from "./shallow.js";
 /** @import { Draft } from "./draft.js" */
 
 const GUARD = Symbol("guard");
@@ -28,7 +29,7 @@ export class Guard {
   touched;
   #parent;
   #key;
-  /** The key of the last access, if that was a read that found nothing. @type {string | undefined} */
+  /** The last key at which a read found nothing. @type {string | undefined} */
   #missing;
 
   /** @param {Draft} draft @param {any} target an Immer draft or a borrowed object @param {Guard} [parent] @param {string} [key] */
@@ -56,7 +57,7 @@ export class Guard {
     if (key === "__proto__") return undefined;
 
     const value = this.target[key];
-    this.#missing = value === undefined || value === null ? key : undefined;
+    if (value === undefined || value === null) this.#missing = key;
     if (typeof value === "function") return this.#method(key, value);
     if (typeof value !== "object" || !value) return value;
     this.#touch(key);
@@ -67,14 +68,15 @@ export class Guard {
   set(_, key, value) {
     if (key === "__proto__") throw new TypeError(`${this.#parent?.pathTo(this.#key)} ${FORBIDDEN_KEY}`);
     const wasMissing = key === this.#missing;
-    this.#missing = undefined;
+    if (wasMissing) this.#missing = undefined;
+    if (this.#isReturned) return true;
     this.target[key] = isDraft(this.target) ? this.draft.unwrap(value) : value; // the game can read a borrowed object directly
     if (typeof key === "symbol" || typeof value !== "object" || !value) return true;
 
     this.#touch(key);
     this.draft.hasAssignedObjects = true;
     // `(state.hand ??= EMPTY).push(card)` writes to the object without reading it back.
-    if (wasMissing) this.draft.expose(value, this, key, () => this.pathTo(key));
+    if (wasMissing) this.draft.expose(value, this, key, true);
     return true;
   }
 
@@ -85,7 +87,7 @@ export class Guard {
 
   /** @param {unknown} _ @param {string | symbol} key */
   deleteProperty(_, key) {
-    return key === "__proto__" || Reflect.deleteProperty(this.target, key);
+    return key === "__proto__" || this.#isReturned || Reflect.deleteProperty(this.target, key);
   }
 
   ownKeys() {
@@ -115,6 +117,11 @@ export class Guard {
 
   preventExtensions() {
     return false;
+  }
+
+  /** Whether the target was borrowed by a function that has ended, whose late writes must not reach it. */
+  get #isReturned() {
+    return this.draft.loans.isOver && !isDraft(this.target);
   }
 
   /** @param {string} key */

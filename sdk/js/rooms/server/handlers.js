@@ -22,7 +22,7 @@ import { Reporter } from "./reporter.js";
 
 /**
  * The options that typed rooms add to those of @trunkline/backend.
- * @typedef {object} RoomOptions
+ * @typedef {object} TypedOptions
  * @property {number} [functionTimeout] the milliseconds after which an async function fails, and changes nothing. There is no limit by default
  * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker
  */
@@ -35,7 +35,8 @@ const REJOIN_WAIT_MS = 10_000;
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & RoomOptions} [options] the first three as `serve` gets them
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`
+ *   and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
 export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity, log = console, functionTimeout, onError } = {}) {

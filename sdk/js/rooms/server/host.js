@@ -123,13 +123,14 @@ export class Host {
     const { name, action, moment = this.#moment, online = moment.online, returns, access } = step;
     const run = new Run(this.#surroundings, { ...moment, online }, step);
     if (access === "read") run.builtins.arm(); // its state has no guard
-    let result;
+    let result, isAsync = false;
     try {
       try {
         result = run.enter(action);
-        if (isThenable(result)) result = await withTimeout(result, this.#timeout);
+        isAsync = isThenable(result);
+        if (isAsync) result = await withTimeout(result, this.#timeout, `${this.kind.name}.${name}`);
       } finally {
-        run.builtins.check();
+        run.checkWrites(isAsync);
       }
       if (result instanceof Refusal) return outcomeOf(result);
       if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
@@ -139,23 +140,21 @@ export class Host {
       return { value };
     } catch (error) {
       if (error instanceof Refusal && !WITHOUT_CALLER.includes(name)) return outcomeOf(error);
-      if (error instanceof FunctionTimeout) run.end(Promise.resolve(result));
+      if (error instanceof FunctionTimeout) run.timeOut(Promise.resolve(result));
       throw new FunctionError(this.kind.name, step, run.explain(error));
     } finally {
-      if (!run.hasEnded) run.end();
+      run.end();
     }
   }
 
   /** Runs synchronous game code that has no draft. @template T @param {string} name @param {() => T} action @returns {T} */
   #attempt(name, action) {
     return this.room.track(`${this.kind.name}.${name}`, () => {
-      const builtins = new BuiltinWatch();
-      builtins.arm();
       try {
         try {
           return action();
         } finally {
-          builtins.check();
+          new BuiltinWatch().check();
         }
       } catch (error) {
         throw error instanceof FunctionError || error instanceof CloseError ? error : new FunctionError(this.kind.name, { name }, error);

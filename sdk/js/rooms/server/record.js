@@ -1,10 +1,10 @@
 // Encodes, decodes and migrates a typed room's content in the store. Every later release must be able to read this format.
 
 import { randomBytes } from "node:crypto";
-import { checkJSON, isRecord } from "../shared/json.js";
+import { isRecord } from "../shared/json.js";
 import { seal } from "./draft.js";
-import { originalOf } from "./loans.js";
 import { Replies } from "./replies.js";
+import { isolatedCopy } from "./run.js";
 /** @import { Definition } from "../shared/types.js" */
 /** @import { Instance, Kind } from "./kind.js" */
 /** @import { SavedReplies } from "./replies.js" */
@@ -45,7 +45,7 @@ export class RoomRecord {
    * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
    */
   constructor(kind, { object, firstState }, content, attempt) {
-    const first = ownCopy(firstState);
+    const first = isolatedCopy(firstState, "state"); // rooms must neither share nor freeze a constant
     this.#version = kind.version;
     this.#fields = isRecord(first) ? Object.keys(first) : [];
 
@@ -91,16 +91,8 @@ function migrate({ state, version }, kind, object, attempt) {
     if (!convert) throw new Error(`${versions}; ${name === "migrate" ? "" : "deploy the later release, or "}add ${name}(saved, version)`);
     const migrated = convert.call(object, state, version);
     if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
-    return ownCopy(migrated);
+    return isolatedCopy(migrated, "state");
   });
-}
-
-/**
- * Copies a state, so that rooms neither share nor freeze a module's constant. It omits another room's pending writes to such a constant.
- * @param {unknown} state @returns {object}
- */
-function ownCopy(state) {
-  return JSON.parse(JSON.stringify(checkJSON(state, "state"), (_, value) => originalOf(value)));
 }
 
 /**

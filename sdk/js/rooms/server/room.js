@@ -1,8 +1,7 @@
 // The building blocks of a game's classes: Room, call, event and refuse.
 
 import { Refusal } from "../shared/errors.js";
-import { copyJSON } from "../shared/json.js";
-import { noteRefusal, runOf } from "./run.js";
+import { isolatedCopy, noteRefusal, runOf } from "./run.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
@@ -201,5 +200,5 @@ export function refuse(code, detail) {
  * @returns {T}
  */
 export function copy(value) {
-  return /** @type {T} */ (copyJSON(value, "value"));
+  return isolatedCopy(value, "value");
 }

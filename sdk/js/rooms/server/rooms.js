@@ -12,5 +12,5 @@ export { serve } from "./serve.js";
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
 /** @typedef {import("./handlers.js").Rooms} Rooms */
-/** @typedef {import("./handlers.js").RoomOptions} RoomOptions */
+/** @typedef {import("./handlers.js").TypedOptions} TypedOptions */
 /** @typedef {import("./reporter.js").ErrorContext} ErrorContext */

@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { checkJSON, copyJSON } from "../shared/json.js";
 import { BuiltinWatch } from "./builtins.js";
 import { Draft } from "./draft.js";
+import { originalOf } from "./loans.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../shared/protocol.js" */
 /** @import { RoomClass } from "../shared/types.js" */
@@ -61,6 +62,15 @@ export function runOf(member) {
 export function noteRefusal(code) {
   const run = runs.getStore();
   if (run) run.refusedWith = code;
+}
+
+/**
+ * Returns a deep copy of a value, without the writes that other rooms' functions have made to a constant in it.
+ * @param {unknown} value @param {string} name @returns {any}
+ */
+export function isolatedCopy(value, name) {
+  const run = runs.getStore(), contentOf = run ? run.contentOf.bind(run) : originalOf;
+  return value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name), (_, part) => typeof part === "object" ? contentOf(part) : part));
 }
 
 /** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
@@ -173,15 +183,35 @@ export class Run {
 
   /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
   explain(error) {
-    const path = error instanceof TypeError && FROZEN.test(error.message) && this.#draft?.findFrozen();
-    return path ? new TypeError(`${error.message}; ${path} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
+    if (!(error instanceof TypeError) || !FROZEN.test(error.message)) return error;
+    const paths = this.#draft?.findFrozen().join(" or ");
+    return paths ? new TypeError(`${error.message}; ${paths} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
   }
 
-  /** @param {PromiseLike<unknown>} [running] the function's promise, if it has timed out */
-  end(running) {
+  /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} hasAwaited */
+  checkWrites(hasAwaited) {
+    try {
+      this.#draft?.loans.check(hasAwaited);
+    } finally {
+      this.builtins.check();
+    }
+  }
+
+  /** Returns an object's content without other rooms' pending writes. @param {object} object */
+  contentOf(object) {
+    return this.#draft && !this.hasEnded ? this.#draft.loans.contentOf(object) : originalOf(object);
+  }
+
+  /** @param {Promise<unknown>} running the function's promise. Its later writes to borrowed objects are undone when it settles */
+  timeOut(running) {
+    this.hasTimedOut = true;
+    const restore = () => this.#draft?.loans.restoreAgain();
+    running.then(restore, restore);
+  }
+
+  end() {
     this.hasEnded = true;
-    this.hasTimedOut = Boolean(running);
-    this.#draft?.close(running);
+    this.#draft?.close();
   }
 
   #openDraft() {

@@ -2,7 +2,7 @@ import { mkdirSync } from "node:fs";
 import { directoryBucket, serve as serveHandlers } from "@trunkline/backend";
 import { handlersOf } from "./handlers.js";
 /** @import { Backend, Options } from "@trunkline/backend" */
-/** @import { RoomOptions, Rooms } from "./handlers.js" */
+/** @import { TypedOptions, Rooms } from "./handlers.js" */
 
 /** The address and secret of `trunkline dev`, and the folder in which its backends keep their rooms. */
 const DEV_NODE = "localhost:7147", DEV_SECRET = "dev-secret", DEV_STORE = ".trunkline/rooms";
@@ -14,7 +14,7 @@ const RELEASE_AFTER_MS = 30_000;
  * Runs a game's backend until the process gets SIGINT or SIGTERM. The variables NODE_URL, APP_SECRET, STORE_DIR and BACKEND_NAME stand in
  * for the options `nodes`, `secret`, `store` and `name`. Without a node's address, it serves `trunkline dev` on this machine.
  * @param {Rooms} rooms
- * @param {Partial<Options> & RoomOptions} [options] mostly as for `serve` of @trunkline/backend. `releaseAfter` is 30,000 by default
+ * @param {Partial<Options> & TypedOptions} [options] mostly as for `serve` of @trunkline/backend. `releaseAfter` is 30,000 by default
  * @returns {Backend}
  */
 export function serve(rooms, options = {}) {

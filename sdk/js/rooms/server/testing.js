@@ -10,7 +10,7 @@ import { handlersOf } from "./handlers.js";
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
 /** @import { Connection, Link } from "../page/link.js" */
 /** @import { Game, RoomClass } from "../shared/types.js" */
-/** @import { Loaded, RoomOptions, Rooms } from "./handlers.js" */
+/** @import { Loaded, TypedOptions, Rooms } from "./handlers.js" */
 
 /** The default timeout of a step. It exceeds the time for which a page waits in a missing room. */
 const TIMEOUT_MS = 10_000;
@@ -24,7 +24,7 @@ const FAILED = 1011;
  * @template {Rooms} R
  * @param {TestContext} t the argument of the test's function
  * @param {R} rooms
- * @param {Omit<TestOptions, "messages"> & RoomOptions} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
+ * @param {Omit<TestOptions, "messages"> & TypedOptions} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
  * @returns {Promise<TestGame<R>>}
  */
 export async function startGame(t, rooms, options = {}) {
@@ -55,7 +55,7 @@ class Release {
   /**
    * Returns the game's handlers, wrapped to record each exception of a typed room. Unless failures are allowed, the wrapper also calls
    * `onFatal` and answers "reload", which makes the backend's test kit fail the test.
-   * @param {TestOptions & RoomOptions} options @returns {Handlers}
+   * @param {TestOptions & TypedOptions} options @returns {Handlers}
    */
   handlers(options) {
     const { kinds } = handlersOf(this.rooms, options);

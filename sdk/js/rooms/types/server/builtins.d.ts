@@ -1,10 +1,3 @@
-export type Baseline = {
-    path: string;
-    object: any;
-    keys: string[];
-    values: unknown[];
-    descriptors: PropertyDescriptorMap;
-};
 /** Accepts the built-in objects as the program has set them up. */
 export declare function recordBuiltins(): void;
 /** Attributes writes to built-in objects to the function that made them, although the functions of several rooms interleave. */

@@ -1,4 +1,5 @@
 export type Source = {
+    hasAwaited: boolean;
     unwrap: (value: unknown) => any;
     contentOf: (object: object) => object;
     /**
@@ -14,8 +15,8 @@ export type Place = {
 /** Replaces the objects that a function added to its draft with copies, and warns about the kinds of sharing that cause bugs. */
 export declare class Detachment {
     #private;
-    /** The path of the first frozen object that was added. @type {string | undefined} */
-    frozenPath: string | undefined;
+    /** The paths of the first few frozen objects that were added. @type {string[]} */
+    frozenPaths: string[];
     /** @param {(topic: string, warning: string) => void} warn @param {Source} source */
     constructor(warn: (topic: string, warning: string) => void, source: Source);
     /** Returns a copy of an added object, or a draft whose added objects are replaced. @param {unknown} value @param {Place} [place] */

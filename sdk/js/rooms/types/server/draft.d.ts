@@ -1,4 +1,5 @@
 import { Guard } from "./guard.js";
+import { Loans } from "./loans.js";
 import type { BuiltinWatch } from "./builtins.js";
 /**
  * Freezes the parts of a state that are new since `before`, and returns the state. It throws unless the state is a JSON object or array.
@@ -9,6 +10,8 @@ export declare function seal(state: unknown, before?: object): object;
 export declare class Draft {
     #private;
     builtins: BuiltinWatch;
+    /** @type {Loans} */
+    loans: Loans;
     hasAssignedObjects: boolean;
     /** @param {object} before @param {BuiltinWatch} builtins */
     constructor(before: object, builtins: BuiltinWatch);
@@ -17,9 +20,9 @@ export declare class Draft {
     set state(state: object);
     /**
      * Returns what the function gets when it reads an object.
-     * @param {object} value @param {Guard} parent @param {string} key @param {() => string} [heldAt] as for `Loans.borrow`
+     * @param {object} value @param {Guard} parent @param {string} key @param {boolean} [isHeld] as for `Loans.borrow`
      */
-    expose(value: object, parent: Guard, key: string, heldAt?: () => string): any;
+    expose(value: object, parent: Guard, key: string, isHeld?: boolean): any;
     /** Returns the one representation that a value has inside the draft. @param {unknown} value @returns {any} */
     unwrap(value: unknown): any;
     /**
@@ -28,11 +31,8 @@ export declare class Draft {
      * @param {(topic: string, warning: string) => void} warn
      */
     finish(warn: (topic: string, warning: string) => void): object;
-    /** Returns the path of a frozen object that the function has added, if any. Call it only after the function has failed. */
-    findFrozen(): string | undefined;
-    /**
-     * Undoes the function's writes to objects outside the room.
-     * @param {PromiseLike<unknown>} [running] a function that has timed out. It keeps its loans, and its later writes are undone when it ends
-     */
-    close(running?: PromiseLike<unknown>): void;
+    /** Returns the paths of the frozen objects that the function has added. Call it only after the function has failed. */
+    findFrozen(): string[];
+    /** Undoes the function's writes to objects outside the room. */
+    close(): void;
 }

@@ -10,7 +10,7 @@ export type Loaded = {
     presence: Presence;
     alarm: Alarm;
 };
-export type RoomOptions = {
+export type TypedOptions = {
     /**
      * the milliseconds after which an async function fails, and changes nothing. There is no limit by default
      */
@@ -23,9 +23,10 @@ export type RoomOptions = {
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & RoomOptions} [options] the first three as `serve` gets them
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`
+ *   and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter, log, functionTimeout, onError }?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & RoomOptions): {
+export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter, log, functionTimeout, onError }?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions): {
     kinds: Record<string, Handlers>;
 };

@@ -6,11 +6,11 @@ export type Definition = import("../shared/types.js").Definition;
 export type FailedPost = import("../shared/types.js").FailedPost;
 export type RoomEvent<Data> = import("./room.js").RoomEvent<Data>;
 export type Rooms = import("./handlers.js").Rooms;
-export type RoomOptions = import("./handlers.js").RoomOptions;
+export type TypedOptions = import("./handlers.js").TypedOptions;
 export type ErrorContext = import("./reporter.js").ErrorContext;
 /** @typedef {import("../shared/types.js").Definition} Definition */
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
 /** @typedef {import("./handlers.js").Rooms} Rooms */
-/** @typedef {import("./handlers.js").RoomOptions} RoomOptions */
+/** @typedef {import("./handlers.js").TypedOptions} TypedOptions */
 /** @typedef {import("./reporter.js").ErrorContext} ErrorContext */

@@ -50,6 +50,11 @@ export declare const adopt: (member: object, surroundings: Surroundings) => unde
 export declare function runOf(member: object): Run;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
+/**
+ * Returns a deep copy of a value, without the writes that other rooms' functions have made to a constant in it.
+ * @param {unknown} value @param {string} name @returns {any}
+ */
+export declare function isolatedCopy(value: unknown, name: string): any;
 /** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
 export declare function encodeUse(method: string, args: unknown[]): string;
 /** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
@@ -100,6 +105,11 @@ export declare class Run {
     finishState(): object;
     /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
     explain(error: unknown): unknown;
-    /** @param {PromiseLike<unknown>} [running] the function's promise, if it has timed out */
-    end(running?: PromiseLike<unknown>): void;
+    /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} hasAwaited */
+    checkWrites(hasAwaited: boolean): void;
+    /** Returns an object's content without other rooms' pending writes. @param {object} object */
+    contentOf(object: object): object;
+    /** @param {Promise<unknown>} running the function's promise. Its later writes to borrowed objects are undone when it settles */
+    timeOut(running: Promise<unknown>): void;
+    end(): void;
 }

@@ -1,17 +1,17 @@
 import type { Handlers } from "@trunkline/backend";
 import type { TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing";
 import type { Game, RoomClass } from "../shared/types.js";
-import type { RoomOptions, Rooms } from "./handlers.js";
+import type { TypedOptions, Rooms } from "./handlers.js";
 /**
  * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set
  * `allowFailures`. Ticks run only in the step `tick`, unless you set `manualTicks` to false.
  * @template {Rooms} R
  * @param {TestContext} t the argument of the test's function
  * @param {R} rooms
- * @param {Omit<TestOptions, "messages"> & RoomOptions} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
+ * @param {Omit<TestOptions, "messages"> & TypedOptions} [options] as for `startApp` of @trunkline/backend/testing. `timeout` is 10,000 by default
  * @returns {Promise<TestGame<R>>}
  */
-export declare function startGame<R extends Rooms>(t: TestContext, rooms: R, options?: Omit<TestOptions, "messages"> & RoomOptions): Promise<TestGame<R>>;
+export declare function startGame<R extends Rooms>(t: TestContext, rooms: R, options?: Omit<TestOptions, "messages"> & TypedOptions): Promise<TestGame<R>>;
 /** Holds the classes that the test's next backend runs, and collects their exceptions. */
 declare class Release {
     #private;
@@ -26,9 +26,9 @@ declare class Release {
     /**
      * Returns the game's handlers, wrapped to record each exception of a typed room. Unless failures are allowed, the wrapper also calls
      * `onFatal` and answers "reload", which makes the backend's test kit fail the test.
-     * @param {TestOptions & RoomOptions} options @returns {Handlers}
+     * @param {TestOptions & TypedOptions} options @returns {Handlers}
      */
-    handlers(options: TestOptions & RoomOptions): Handlers;
+    handlers(options: TestOptions & TypedOptions): Handlers;
 }
 /**
  * A game with one backend, as returned by `startGame`. After each call and each step, all users' views are current.

@@ -3,5 +3,8 @@ export declare class FunctionTimeout extends Error {
 }
 /** @param {any} value @returns {value is PromiseLike<unknown>} */
 export declare const isThenable: (value: any) => value is PromiseLike<unknown>;
-/** Settles like `pending`, or rejects with a FunctionTimeout. @param {PromiseLike<unknown>} pending @param {number | undefined} ms */
-export declare function withTimeout(pending: PromiseLike<unknown>, ms: number | undefined): Promise<any> | PromiseLike<unknown>;
+/**
+ * Settles like `pending`, or rejects with a FunctionTimeout. Error trackers group those by their message, so it has the function's name.
+ * @param {unknown} pending @param {number | undefined} ms @param {string} name
+ */
+export declare function withTimeout(pending: unknown, ms: number | undefined, name: string): unknown;
