@@ -7,7 +7,9 @@
 import { isContainer } from "../shared/json.js";
 import { forEachObject, isShallowEqual, reset, shallowCopy } from "./shallow.js";
 
-/** The open loans of all rooms. @type {WeakMap<object, { original: object, borrowers: Loans[], path: () => string }>} */
+/** @typedef {{ original: object, borrowers: Loans[], path: () => string }} Loan */
+
+/** The open loans of all rooms. @type {WeakMap<object, Loan>} */
 const open = new WeakMap();
 
 export const FORBIDDEN_KEY = 'cannot have the key "__proto__"; reject that key in the schema, or add a prefix to keys that clients choose';
@@ -65,6 +67,7 @@ export class Loans {
     const visit = (value, isInStandIn) => {
       const kind = this.#borrowed.has(value) ? "plain" : this.#classify(value);
       if (kind === "own draft" || !isContainer(value)) return value;
+      /** @type {any} */
       let object = this.#standIns.get(value) ?? value;
       if (!this.#owns(value)) {
         const isTaken = open.has(value) && (isInStandIn || hasChanges(value));
@@ -123,6 +126,7 @@ export class Loans {
   /** @param {object} object @param {() => string} path */
   #take(object, path) {
     if (Object.isFrozen(object)) return object;
+    /** @type {Loan} */
     const loan = open.get(object) ?? { original: shallowCopy(object), borrowers: [], path };
     loan.borrowers.push(this);
     open.set(object, loan);

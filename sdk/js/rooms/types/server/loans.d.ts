@@ -1,3 +1,8 @@
+export type Loan = {
+    original: object;
+    borrowers: Loans[];
+    path: () => string;
+};
 export declare const FORBIDDEN_KEY = "cannot have the key \"__proto__\"; reject that key in the schema, or add a prefix to keys that clients choose";
 /** Returns an object's content without the writes of the function that has borrowed it. @param {object} object */
 export declare const originalOf: (object: object) => object;
