@@ -57,6 +57,14 @@ test("an added object keeps its identity, and the state compares like plain data
   assert.deepEqual(room.state.list[1], { id: 2, bag: ["key"], x: 1 });
 });
 
+test("an empty object that was read from the state keeps its identity in another field", async () => {
+  await loadAlone(Game).run(({ state }) => {
+    state.list.push({ bag: [] });
+    state.bag = state.list[1].bag;
+    assert.ok(state.bag === state.list[1].bag);
+  });
+});
+
 test("an object that is never read from the state keeps the writes that are made to it directly", async () => {
   const room = loadAlone(Game), order = {};
   await room.run(({ state }) => (state.list.push(order), order.total = 5));

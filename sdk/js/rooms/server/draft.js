@@ -38,6 +38,8 @@ export class Draft {
   #guards = new Map();
   /** @type {Map<object, { size: number, budget: number }> | undefined} */
   #scans;
+  /** The objects that only `hold` has borrowed. @type {Set<object> | undefined} */
+  #unread;
 
   /** @param {object} before @param {BuiltinWatch} builtins */
   constructor(before, builtins) {
@@ -57,22 +59,28 @@ export class Draft {
     this.#root.set(undefined, "state", state);
   }
 
-  /**
-   * Returns what the function gets when it reads an object.
-   * @param {object} value @param {Guard} parent @param {string} key @param {boolean} [isHeld] as for `Loans.borrow`
-   */
-  expose(value, parent, key, isHeld = false) {
+  /** Returns what the function gets when it reads an object. @param {object} value @param {Guard} parent @param {string} key */
+  expose(value, parent, key) {
     const target = this.unwrap(value), known = this.#guards.get(target);
     if (known) return known.proxy;
     if (isDraft(target) && !guardOf(target)) return this.#guard(target, parent, key);
     if (!isContainer(target)) return target;
 
-    const path = () => parent.pathTo(key), isFirstRead = !isHeld && !this.#scans?.has(target);
-    const object = isHeld ? this.loans.borrow(target, path, true).object : this.#borrow(target, path);
+    const path = () => parent.pathTo(key), isFirstRead = !this.loans.owns(target) || Boolean(this.#unread?.has(target));
+    this.#unread?.delete(target);
+    const object = this.#borrow(target, path);
     // The state itself and a field that starts out empty are about to be filled, and a guard sees what goes into them.
     if (parent === this.#root || isFirstRead && !Array.isArray(parent.target) && isEmpty(object)) return this.#guard(object, parent, key);
     this.builtins.arm(path);
     return object;
+  }
+
+  /** Borrows an object that the function may write to without reading it back. @param {object} value @param {() => string} path */
+  hold(value, path) {
+    this.#unread ??= new Set();
+    if (!this.loans.owns(value)) this.#unread.add(value);
+    this.loans.borrow(value, path, true);
+    this.builtins.arm(path);
   }
 
   /** Returns the one representation that a value has inside the draft. @param {unknown} value @returns {any} */

@@ -76,7 +76,7 @@ export class Guard {
     this.#touch(key);
     this.draft.hasAssignedObjects = true;
     // `(state.hand ??= EMPTY).push(card)` writes to the object without reading it back.
-    if (wasMissing) this.draft.expose(value, this, key, true);
+    if (wasMissing) this.draft.hold(value, () => this.pathTo(key));
     return true;
   }
 

@@ -69,7 +69,7 @@ export class Loans {
       if (kind === "own draft" || !isContainer(value)) return value;
       /** @type {any} */
       let object = this.#standIns.get(value) ?? value;
-      if (!this.#owns(value)) {
+      if (!this.owns(value)) {
         const isTaken = open.has(value) && (isInStandIn || hasChanges(value));
         if (isTaken && isHeld && !this.isOver) throw conflictError(path());
         object = isTaken || this.isOver || kind === "other draft" ? this.#substitute(value) : this.#take(value, path);
@@ -119,7 +119,7 @@ export class Loans {
   }
 
   /** @param {object} object */
-  #owns(object) {
+  owns(object) {
     return this.#standIns.has(object) || !this.isOver && this.#borrowed.has(object);
   }
 
