@@ -1,16 +1,17 @@
 /**
  * The package `@trunkline/rooms` has [typed rooms](https://github.com/trunkline-edge/trunkline/blob/main/docs/build/typed-rooms.md). Import
- * `connect`, `locate`, `isRefusal` and `CallError` from `@trunkline/rooms/client`, `useRoom` from `@trunkline/rooms/react`, and `startGame`
- * from `@trunkline/rooms/testing`.
+ * `connect`, `watchRoom`, `locate`, `isRefusal` and `CallError` from `@trunkline/rooms/client`, `useRoom` from `@trunkline/rooms/react`, and
+ * `startGame` from `@trunkline/rooms/testing`.
  * @module
  */
 
 export { Refusal, Room, call, copy, event, handlersOf, refuse, serve } from "../../sdk/js/rooms/types/server/rooms.js";
-export { CallError, connect, isRefusal, locate } from "../../sdk/js/rooms/types/page/client.js";
+export { CallError, connect, isRefusal, locate, watchRoom } from "../../sdk/js/rooms/types/page/client.js";
 export { useRoom } from "../../sdk/js/rooms/types/page/react.js";
 export { TestGame, startGame } from "../../sdk/js/rooms/types/server/testing.js";
 
-export type { Rooms } from "../../sdk/js/rooms/types/server/handlers.js";
+export type { Rooms, TypedOptions } from "../../sdk/js/rooms/types/server/handlers.js";
+export type { ErrorContext } from "../../sdk/js/rooms/types/server/reporter.js";
 export type { RoomEvent } from "../../sdk/js/rooms/types/server/room.js";
 export type { GameOptions } from "../../sdk/js/rooms/types/page/client.js";
-export type { Definition, FailedPost, Game, Handle, Snapshot, Status, UsedRoom, View } from "../../sdk/js/rooms/types/shared/types.js";
+export type { Definition, FailedPost, Game, Handle, RoomStore, Snapshot, Status, UsedRoom, View } from "../../sdk/js/rooms/types/shared/types.js";

@@ -8,9 +8,12 @@ import { gameOf } from "./game.js";
 /** @import { Link } from "./link.js" */
 
 export { CallError, Refusal };
+export { watchRoom } from "./store.js";
 
 /** @template Rooms @typedef {import("../shared/types.js").Game<Rooms>} Game */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
+/** @template R @typedef {import("../shared/types.js").RoomStore<R>} RoomStore */
+/** @template R @typedef {import("../shared/types.js").UsedRoom<R>} UsedRoom */
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
 /** @template Shown @typedef {import("../shared/types.js").Snapshot<Shown>} Snapshot */
 /** @typedef {import("../shared/types.js").Status} Status */

@@ -6,7 +6,7 @@ import { Link } from "./link.js";
 import { LinkPool } from "./pool.js";
 /** @import { Dial, Expectation } from "./link.js" */
 
-/** Maps a kind's function, such as `game.match`, to the links that its hooks share. @type {WeakMap<object, LinkPool>} */
+/** Maps a kind's function, such as `game.match`, to the links that its hooks and stores share. @type {WeakMap<object, LinkPool>} */
 export const pools = new WeakMap();
 
 /** The proxies' prototype. Vue's `reactive` skips objects with a tag, and Svelte's `$state` skips those with a custom prototype. */
@@ -30,11 +30,10 @@ export const withAnyName = (known, make, made = new Map()) => new Proxy(Object.s
 });
 
 /**
- * Reports whether a listener is an inline arrow function with a parameter, which is what Svelte 4 and 5 pass to a store. Other listeners,
- * such as a promise's `resolve` or a named function with an optional parameter, expect neither an immediate call nor an argument.
+ * Reports whether a listener declares a parameter. Native functions are excluded, so that a promise's `resolve` waits for a change.
  * @param {Function} listener
  */
-const expectsValue = (listener) => listener.length > 0 && !listener.name && !/^\s*function\b/.test(String(listener));
+const expectsValue = (listener) => listener.length > 0 && !/\[native code\]\s*\}\s*$/.test(String(listener));
 
 /** @param {Link} link @param {(link: Link, name: string, input: unknown) => Promise<unknown>} call */
 function handleOf(link, call) {

@@ -3,7 +3,7 @@
 /** The pools that have links in use. @type {Set<LinkPool>} */
 const activePools = new Set();
 
-/** Reference-counted links to one game object's rooms of one kind. React hooks share them, while each handle has its own link. */
+/** Reference-counted links to one game object's rooms of one kind. Hooks and stores share them, while each handle has its own link. */
 export class LinkPool {
   #makeLink;
   #identity;

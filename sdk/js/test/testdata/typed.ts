@@ -1,7 +1,7 @@
 // It compiles beside the trading example. Each line that ends in a comment with "error:" must fail, with a message that has that text.
 
 import { Room, call, event, refuse, serve } from "@trunkline/rooms";
-import { type View, connect, isRefusal } from "@trunkline/rooms/client";
+import { type View, connect, isRefusal, watchRoom } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
 import { startGame } from "@trunkline/rooms/testing";
 import * as v from "valibot";
@@ -86,6 +86,8 @@ export function useTurn() {
 }
 
 declare function valueOf<T>(store: { subscribe: (run: (value: T) => void) => () => void }): T; // how Svelte types `$table`
+valueOf(watchRoom(game.table, "1")).state?.turn.toFixed();
+watchRoom(game.table).get().close(); // error: 'close' does not exist
 valueOf(table).state?.turn.toFixed();
 table.subscribe((room) => room.state?.turn.toFixed());
 await new Promise<void>((resolve) => table.subscribe(resolve));
