@@ -3,8 +3,11 @@ import type { App, RoomOptions } from "@trunkline/client";
 /** @import { App, RoomOptions } from "@trunkline/client" */
 /** @import { Link } from "./link.js" */
 export { CallError, Refusal };
+export { watchRoom } from "./store.js";
 export type Game<Rooms> = import("../shared/types.js").Game<Rooms>;
 export type Handle<R> = import("../shared/types.js").Handle<R>;
+export type RoomStore<R> = import("../shared/types.js").RoomStore<R>;
+export type UsedRoom<R> = import("../shared/types.js").UsedRoom<R>;
 export type View<R> = import("../shared/types.js").View<R>;
 export type Snapshot<Shown> = import("../shared/types.js").Snapshot<Shown>;
 export type Status = import("../shared/types.js").Status;

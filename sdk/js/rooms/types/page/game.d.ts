@@ -2,7 +2,7 @@ import { Link } from "./link.js";
 import { LinkPool } from "./pool.js";
 import type { Dial } from "./link.js";
 /** @import { Dial, Expectation } from "./link.js" */
-/** Maps a kind's function, such as `game.match`, to the links that its hooks share. @type {WeakMap<object, LinkPool>} */
+/** Maps a kind's function, such as `game.match`, to the links that its hooks and stores share. @type {WeakMap<object, LinkPool>} */
 export declare const pools: WeakMap<object, LinkPool>;
 /**
  * Returns a proxy of `known` that creates and caches a value for every other property name, except those that libraries probe.

@@ -1,6 +1,6 @@
 /** @import { Expectation, Link } from "./link.js" */
 import type { Expectation, Link } from "./link.js";
-/** Reference-counted links to one game object's rooms of one kind. React hooks share them, while each handle has its own link. */
+/** Reference-counted links to one game object's rooms of one kind. Hooks and stores share them, while each handle has its own link. */
 export declare class LinkPool {
     #private;
     expected: Expectation;

@@ -95,18 +95,25 @@ export interface Snapshot<Shown = any> {
     /** Why the status is "closed", unless the page has closed the room itself. It is a `Refusal` if the room has turned the user away. */
     readonly error: Error | undefined;
 }
-/** A room in a React component: its calls, its events, and what the page knows of it. */
+/** A room in a component: its calls, its events, and what the page knows of it. */
 export type UsedRoom<R> = Calls<R> & Snapshot<View<R>> & {
     /** Calls the listener at each event, until the returned function is called. */
     on<Name extends keyof Events<R>>(event: Name, listener: (data: Events<R>[Name]) => void): () => void;
 };
+/** The result of `watchRoom`. It implements Svelte's store contract. */
+export interface RoomStore<R> {
+    /** Returns a new object with the room's current state and its calls, without joining. */
+    get(): UsedRoom<R>;
+    /** Calls the listener immediately, and with a new object after each change. The user is in the room until the last one unsubscribes. */
+    subscribe(listener: (room: UsedRoom<R>) => void): () => void;
+}
 /** A page's connection to a room: the room's calls, events, state and status, and the means to await the join, subscribe and leave. */
 export type Handle<R> = UsedRoom<R> & {
     /** Resolves with the first view, and rejects if the user cannot join. */
     readonly joined: Promise<View<R>>;
     /**
-     * Calls the listener whenever `state`, `status` or `waiting` has changed, until the returned function is called. An inline arrow function
-     * with a parameter also runs immediately, and is the only kind of listener that receives the room. This makes the handle a Svelte store.
+     * Calls the listener whenever `state`, `status` or `waiting` has changed, until the returned function is called. A listener that declares a
+     * parameter also runs immediately and receives the room, unless it is a native or bound function, such as a promise's `resolve`.
      */
     subscribe(listener: (() => void) | ((...room: UsedRoom<R>[]) => void)): () => void;
     /** Waits up to five seconds for the open calls, and leaves the room. */
