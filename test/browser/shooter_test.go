@@ -73,6 +73,10 @@ func TestShooterIsPlayedThroughACrashOverWebTransportAndWithoutUDP(t *testing.T)
 	fly(bob, "KeyS", 90)
 	ann.WaitUntil(`(({ sessions, sent, received }) =>
 		counts.sessions === sessions && counts.sent > sent + 30 && counts.received > received + 30)(` + before + `)`)
+
+	// A hot reload runs the new game loop, and the player keeps a ship.
+	project.replace("web/play.ts", "own.reconcile(ship);", "own.reconcile(ship); globalThis.editedShip = ship;")
+	ann.WaitUntil(`globalThis.editedShip?.bot === false && globalThis.confirmed`)
 	project.interruptDev()
 }
 

@@ -80,7 +80,8 @@ export function Match({ match, nickname, playAgain }: { match: string; nickname:
   useEffect(() => {
     const onSlow = () => setUnreliable(false);
     return play(canvas.current!, { match, nickname, unreliable }, show, onSlow);
-  }, [match, nickname, unreliable]);
+    // oxlint-disable-next-line react/exhaustive-deps -- a hot reload replaces `play`, and StrictMode would keep the old one running
+  }, [match, nickname, unreliable, play]);
 
   function overlay() {
     const { game, user, transport, notice, closed } = view;
