@@ -56,13 +56,22 @@ func (p *starterProject) checkNobodyLeft() {
 // checkBrokenRoom needs the player whose turn it is.
 func (p *starterProject) checkBrokenRoom(player harness.StarterWindow) {
 	player.Click(".board button:nth-child(7)", "")
-	player.WaitUntil(`$("#failure:popover-open")`)
+	player.WaitUntil(`$("#failure:popover-open") && !history.state?.move`) // a reload would replay the move
 
 	p.save("break-view", "")
 	player.Reload()
 	player.WaitText("h2", "The game has run into an error")
 	harness.Check(p.t, os.Remove(filepath.Join(p.dir, "break-view")))
 	player.WaitText("h2", "Your turn")
+}
+
+// checkEndlessLoop hangs the backend so that its SIGTERM handler cannot run. The next edit must still restart it.
+func (p *starterProject) checkEndlessLoop() {
+	const original = "export const VERSION"
+	const loop = `globalThis.process?.on("SIGTERM", () => {}).stdout.write("looping\n", () => { for (;;); }); ` + original
+	p.edit("server/game.ts", original, loop)
+	p.lastPrinted("(looping)")
+	p.edit("server/game.ts", loop, original)
 }
 
 // checkReplacedFiles replaces the running backend with one that prints a value from outside its directory.

@@ -96,6 +96,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.WaitUntil(fmt.Sprintf(`location.hash = %q`, second))
 	ann.WaitText("h2", "This match is over")
 
+	project.checkEndlessLoop()
 	project.interruptDev()
 	project.checkDebugger()
 }

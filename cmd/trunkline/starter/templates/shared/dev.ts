@@ -135,6 +135,7 @@ async function keepBackendRunning() {
 
     const edited = new Promise<void>((resolve) => onEdit = resolve).then(() => sleep(100)); // an editor may save in several steps
     void edited.then(() => child.kill(inspect ? "SIGKILL" : "SIGTERM")); // at a breakpoint, the backend cannot handle SIGTERM
+    void edited.then(() => sleep(3000)).then(() => child.kill("SIGKILL")); // nor in an endless loop
     const code = await new Promise((resolve) => child.on("exit", resolve));
 
     const failedToStart = code && Date.now() - started < 3000;

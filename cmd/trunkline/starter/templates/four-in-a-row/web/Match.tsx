@@ -8,9 +8,7 @@ export function Players({ players }: { players: readonly Player[] }) {
   return players.map(({ user, name, online }, seat) => {
     const isYou = user === game.user;
     return <span key={user} className={`player seat${seat} ${online ? "" : "away"} ${isYou ? "you" : ""}`}>
-      {name}
-      {isYou && " (you)"}
-      {!online && " (away)"}
+      {name}{isYou && " (you)"}{!online && " (away)"}
     </span>;
   });
 }
@@ -62,7 +60,8 @@ export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
     drop(move).catch(showFailure);
   };
 
-  const { players, seat, result, timeLeft } = state, turn = turnOf(state);
+  const { players, seat, result, timeLeft } = state;
+  const turn = turnOf(state);
   const running = players.length === 2 && !result;
   const myTurn = running && turn === seat && status !== "closed";
 

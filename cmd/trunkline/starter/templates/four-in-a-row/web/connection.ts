@@ -1,4 +1,4 @@
-import { connect, isRefusal } from "@trunkline/rooms/client";
+import { CallError, connect, isRefusal } from "@trunkline/rooms/client";
 import { VERSION } from "../server/game.ts";
 import type { rooms } from "../server/rooms.ts";
 import { settings } from "./settings.ts";
@@ -12,6 +12,7 @@ export const game = await connect<typeof rooms>({
 /** Tells the player that a call has failed or timed out. A refusal needs no message, because the room's view already shows why. */
 export function showFailure(error: unknown) {
   if (isRefusal(error)) return;
+  if (error instanceof CallError && error.outcome === "failed") history.replaceState(null, ""); // a reload must not replay a failed move
   console.warn("Room call failed:", error);
   document.getElementById("failure")!.showPopover();
 }
