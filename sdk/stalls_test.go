@@ -108,7 +108,7 @@ func (f *stallFixture) expectStallUntilTheStoreResumes(t *testing.T, cause stall
 	f.stalls.awaitLine(t, `2 "" `)
 }
 
-// Rule 44.1: A backend reports each wait that it causes, but not a slow handler.
+// Rule 44.1: A backend reports each wait that it causes, but not a slow plain handler.
 func TestIdleRoomReportsAnOverdueCommit(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := newStallFixture(t, 50*time.Millisecond, "websocket")
