@@ -24,8 +24,12 @@ func (s *postSender) add(target string, data []byte) error {
 	}
 
 	s.outbox.Add(s.epoch, target, data)
-	if s.life.phase == phaseActive && s.expiry.unwanted.Load() && s.expiry.stays.Load() && !s.room.mayHaveOtherKind() {
-		s.expiry.markWanted() // only a stored room sends posts, and no later caller may come to store this one
+	if s.life.phase == phaseActive && s.expiry.unwanted.Load() && s.expiry.stays.Load() {
+		if !s.room.mayHaveOtherKind() {
+			s.expiry.markWanted() // only a stored room sends posts, and no later caller may come to store this one
+		} else if s.expiry.hasRejected.Load() {
+			s.warnOfHeldPosts()
+		}
 	}
 	s.scheduleUpdate()
 	return nil
@@ -78,4 +82,9 @@ func (s *postSender) checkOutbox(count, size int) error {
 		return ErrBacklog
 	}
 	return nil
+}
+
+func (s *postSender) warnOfHeldPosts() {
+	s.b.warnings.Warn("a new room rejected a caller that used its ID; its posts are dropped unless it accepts a caller. "+
+		"Use a room name that is not a valid ID", s.logArgs()...)
 }

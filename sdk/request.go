@@ -218,7 +218,7 @@ func (q *request) handleOnce() bool {
 	switch {
 	case !failed && w.status >= http.StatusBadRequest && (anonymous || r.mayBlockKind() || r.isNew() && r.stored.IsUnchangedSince(q.before)):
 		if !anonymous {
-			r.warnOfHeldPosts()
+			r.noteRejection()
 		}
 		return true // such a refusal leaves no key, and does not make the room wanted
 	case anonymous && !failed && w.status == 0: // a detached handler decides

@@ -38,12 +38,12 @@ func nameOf(id wire.RoomID, text string) string {
 	return text
 }
 
-// shortName matches IDs such as "lobby" that are too short to be a likely hash of another name. About 1 in 2,500 hashes matches.
-var shortName = regexp.MustCompile(`^([0-9a-z]{2,10}|[a-z]{11})$`)
+// likelyName matches IDs such as "lobby" that are unlikely to be the hash of another name. About 1 in 2,400 hashes matches.
+var likelyName = regexp.MustCompile(`^([0-9a-z]{2,10}|[a-z]{1,11})$|board|chat|game|lobby|match|queue|room`)
 
 // mayHaveOtherKind reports whether the room has no kind, but its ID may be the hash of a name that selects one.
 func (r *Room) mayHaveOtherKind() bool {
-	return r.name.get() == "" && r.Kind() == "" && len(r.b.kinds.declared) > 0 && !shortName.MatchString(r.id.String())
+	return r.name.get() == "" && r.Kind() == "" && len(r.b.kinds.declared) > 0 && !likelyName.MatchString(r.id.String())
 }
 
 // get returns the room's name, or "". Until the name is settled, it returns the first name that a caller has brought.
@@ -117,10 +117,13 @@ func (r *Room) logUnclaimed(name string) {
 		"' with --keep or --discard", roomnames.LogArgs(r.id, name)...)
 }
 
-// warnOfHeldPosts warns if mayBlockKind keeps a room with posts out of the store.
-func (r *Room) warnOfHeldPosts() {
-	if r.mayBlockKind() && r.postSender.unsaved() {
-		r.b.warnings.Warn("a new room has rejected a caller by ID, so its posts are dropped unless it accepts one; "+
-			"open the room by a name that is not a valid ID", r.logArgs()...)
+// noteRejection warns about the room's current and later posts if mayBlockKind keeps it out of the store.
+func (r *Room) noteRejection() {
+	if !r.mayBlockKind() {
+		return
+	}
+	r.expiry.hasRejected.Store(true)
+	if r.postSender.unsaved() {
+		r.postSender.warnOfHeldPosts()
 	}
 }

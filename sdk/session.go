@@ -34,7 +34,6 @@ type Session struct {
 	joinBody []byte        // the encoded wire.JoinBody of the latest channel
 	joined   bool          // Join has succeeded, and the session has not left
 	kicked   bool          // the backend has closed the session; never cleared
-	served   bool          // the backend has closed the session with CodeNormal
 	left     bool          // the session has ended, and is no longer among its room's sessions; never cleared
 	ending   tunnel.Ending // from the node's last Close frame, or zero
 	sent     resend.Buffer
@@ -221,7 +220,6 @@ func (s *Session) closeLocked(code wire.Code, reason string) error {
 // messages if some from before the current channel are unacknowledged. The caller holds s.room.mu.
 func (s *Session) closeChannels(code wire.Code, reason string) {
 	s.kicked = true
-	s.served = code == wire.CodeNormal
 	for _, channel := range s.openChannels() {
 		if s.sent.HasUnackedBeforeChannel() && s.att.tun.Resumes() { // the node's Repeat would arrive too late
 			s.resendFrom(channel, 0)

@@ -127,23 +127,16 @@ func (s *Session) refuseUnclaimed(att *attachment) {
 }
 
 // storeNewRoom runs after a join of a room that had accepted no one. It starts the first commit if the room has accepted this client, or
-// if a client with a token has changed the room, for example by raising a count of wrong passwords. A join that closes normally has
-// served its client, as a lobby does. Where a commit could block a kind, it must also have posted, because the close may be a rejection.
+// if a client with a token has changed the room, for example by raising a count of wrong passwords.
 func (s *Session) storeNewRoom() {
 	r := s.room
 	before := r.worker.beforeJoin
 	r.worker.beforeJoin = nil
 
-	r.mu.Lock()
-	served := s.served
-	r.mu.Unlock()
-
 	switch {
 	case !r.isNew() || s.client.User == "":
-	case served && (!r.mayBlockKind() || r.postSender.unsaved()):
-		r.expiry.markWanted()
 	case r.mayBlockKind():
-		r.warnOfHeldPosts()
+		r.noteRejection()
 	case r.worker.awaitLease() != phaseGone:
 		unchanged := r.stored.IsUnchangedSince(before)
 		if !unchanged {

@@ -1,4 +1,4 @@
-import { isShortName } from "./name.js";
+import { looksLikeName } from "./name.js";
 /** @import { RoomState } from "./room.js" */
 
 const IDLE_MS = 60_000;
@@ -17,6 +17,7 @@ export class Expiry {
    */
   #use = "nobody";
   #hasAccepted = false;
+  #hasRejected = false;
   #room;
   #releaseAfter;
   #checkQueued = false;
@@ -43,7 +44,7 @@ export class Expiry {
   /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
   get mayBlockKind() {
     const { api, name, kind } = this.#room;
-    return this.isNew && !name && kind.isBesideKinds && !isShortName(api.id);
+    return this.isNew && !name && kind.isBesideKinds && !looksLikeName(api.id);
   }
 
   /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the empty room is not released at once. */
@@ -81,25 +82,18 @@ export class Expiry {
    */
   async acceptIfChanged() {
     const room = this.#room;
+    this.#hasRejected ||= this.isNew;
     if (this.mayBlockKind) return room.naming.warnOfHeldPosts();
     if (!this.isNew || await room.awaitLease() === "gone" || room.paused || room.stored?.abandoned) return;
     const unchanged = await room.stored?.isUnchangedSince(room.before);
     if (!unchanged) this.#accept();
   }
 
-  /**
-   * Decides whether a new room is stored after a user's join. A join that closes normally has served its client, as a lobby does. Where
-   * a commit could block a kind, it must also have posted, because 1000 is the default code and may be meant as a rejection.
-   * @param {boolean} closedNormally
-   */
-  async afterJoin(closedNormally) {
-    if (closedNormally && (!this.mayBlockKind || this.#room.stored?.hasUnsavedPosts)) this.#accept();
-    else await this.acceptIfChanged();
-  }
-
   /** Stores a new room that posts after a caller with a token has come. The post may be from a timer, which `acceptIfChanged` misses. */
   posted() {
-    if (this.#room.phase === "active" && this.#use !== "nobody" && !this.mayBlockKind) this.#accept();
+    if (this.#room.phase !== "active" || this.#use === "nobody") return;
+    if (!this.mayBlockKind) this.#accept();
+    else if (this.#hasRejected) this.#room.naming.warnOfHeldPosts();
   }
 
   /** Starts the room's idle time, and with a store the timer of `releaseAfter`, if set. Call it after the load, as nobody may ever join. */

@@ -26,10 +26,10 @@ class UnclaimedError extends CloseError {
 export const nameOf = (id, text = "") => text === id ? "" : text;
 
 /**
- * Reports whether an ID such as "lobby" is too short to be a likely hash of another name. About 1 in 2,500 hashes matches.
+ * Reports whether an ID such as "lobby" is unlikely to be the hash of another name. About 1 in 2,400 hashes matches.
  * @param {string} id
  */
-export const isShortName = (id) => /^([0-9a-z]{2,10}|[a-z]{11})$/.test(id);
+export const looksLikeName = (id) => /^([0-9a-z]{2,10}|[a-z]{1,11})$|board|chat|game|lobby|match|queue|room/.test(id);
 
 /** Gives a nameless room the name of one of its callers, and resolves the conflict if that name selects another kind of room. */
 export class RoomNaming {
@@ -95,7 +95,7 @@ export class RoomNaming {
   /** Warns that a room which `Expiry.mayBlockKind` keeps out of the store cannot send its posts. */
   warnOfHeldPosts() {
     const { log, postWarnings } = this.#router, { stored, label } = this.#room;
-    const problem = "has rejected a caller by ID, so its posts are dropped unless it accepts one; open the room by a name that is not a valid ID";
+    const problem = "rejected a caller that used its ID; its posts are dropped unless it accepts a caller. Use a room name that is not a valid ID";
     if (stored?.hasUnsavedPosts) postWarnings.write(() => log.warn(`trunkline: the new room ${label} ${problem}`), problem);
   }
 

@@ -42,8 +42,6 @@ export class SessionState {
   /** Whether a close waits for the commit of the session's last message. */
   refused = false;
   closed = false;
-  /** Whether the backend has closed the session with code 1000. */
-  closedNormally = false;
   /** The session's entry in the list of connected players, once that is needed. @type {string | undefined} */
   player;
   /** The response to a WebSocket upgrade, until it is sent as the session's first message. @type {Buffer | undefined} */

@@ -144,7 +144,7 @@ export class RoomSessions {
    */
   #joinWatched(channel, resumed) {
     const { unsavable, expiry } = this.#room, { session } = channel, mayKeepRoom = expiry.isNew && session.api.user;
-    const join = () => mayKeepRoom ? this.#join(channel, resumed).then(() => expiry.afterJoin(session.closedNormally)) : this.#join(channel, resumed);
+    const join = () => mayKeepRoom ? this.#join(channel, resumed).then(() => expiry.acceptIfChanged()) : this.#join(channel, resumed);
     channel.joinTask = undefined;
     if (!unsavable.on) return join();
     const skip = () => this.closeSession(session, new CloseError(1011));
@@ -398,7 +398,6 @@ export class RoomSessions {
     }
 
     session.closed = true;
-    session.closedNormally = error.code === 1000;
     if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
     for (const channel of session.channels) {
       channel.resendUnconfirmed();
