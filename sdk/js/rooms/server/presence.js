@@ -14,8 +14,6 @@ export class Presence {
   #waiting = new Map();
   /** The users who were online at the load and may still reconnect. */
   #absent;
-  /** The sessions that `join` refused while absent users held seats. They get a second try. @type {Set<Session>} */
-  #standby = new Set();
 
   /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
   constructor(host, rejoinWait) {
@@ -33,15 +31,15 @@ export class Presence {
   async join(session) {
     const { record, instance } = this.#host, { user, name } = session;
     if (!user) throw new CloseError(REFUSED, "login-required");
-    this.#settleAbsent(user);
+    this.#absent.delete(user);
     if (record.online.includes(user)) return;
     if (record.phase === "deleted") throw new CloseError(TRY_LATER, "The room is being deleted");
     if (record.phase === "missing") return this.#awaitCreate(session);
 
     const online = Object.freeze([...record.online, user]);
     const { refused } = await this.#host.run({ name: "join", action: () => instance.object.join?.(), caller: { user, name }, online });
-    if (refused && this.#absent.size) this.#standby.add(session);
-    else if (refused) throw new CloseError(REFUSED, refused);
+    if (refused && this.#absent.size) throw new CloseError(TRY_LATER, "The room is waiting for its users to reconnect");
+    if (refused) throw new CloseError(REFUSED, refused);
   }
 
   /** Restarts a page's wait for a missing room, which that page may be about to create. Call it on a message or a reconnect. @param {Session} session */
@@ -52,13 +50,8 @@ export class Presence {
   /** Once the room has been created, runs the join of each session that has waited for that, and closes those whose join fails. */
   async admitWaiting() {
     if (this.#host.record.phase === "missing") return;
-    await this.#admit(this.#waiting);
-  }
-
-  /** @param {Map<Session, object> | Set<Session>} sessions */
-  async #admit(sessions) {
-    for (const session of sessions.keys()) {
-      sessions.delete(session);
+    for (const session of this.#waiting.keys()) {
+      this.#waiting.delete(session);
       try {
         await this.join(session);
       } catch (error) {
@@ -71,7 +64,6 @@ export class Presence {
   async leave(session) {
     const { record, room } = this.#host;
     this.#waiting.delete(session);
-    this.#standby.delete(session);
     // Deleting a room that was never stored would leave a tombstone.
     if (record.phase === "missing" && !room.sessions.length) return isFirstLife(record.life) ? room.release() : room.delete();
     await this.#depart(session.user);
@@ -79,14 +71,8 @@ export class Presence {
 
   #dropAbsent() {
     for (const user of this.#absent) {
-      void this.#host.room.do(() => this.#depart(user).finally(() => this.#settleAbsent(user)));
+      void this.#host.room.do(() => this.#depart(user).finally(() => this.#absent.delete(user)));
     }
-  }
-
-  /** Stops waiting for a user, and retries the standby sessions after the last one. @param {string} user */
-  #settleAbsent(user) {
-    const wasAbsent = this.#absent.delete(user);
-    if (wasAbsent && !this.#absent.size && this.#standby.size) void this.#host.room.do(() => this.#admit(this.#standby));
   }
 
   /**

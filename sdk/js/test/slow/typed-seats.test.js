@@ -7,7 +7,7 @@ import { until } from "../node.js";
 import { start } from "../typed.js";
 
 /** Starts a table with two seats, whose last backend crashed while these users were online. */
-async function startTable(t, online, rejoinWait) {
+async function startTable(t, online, rejoinWait, { deletesWhenEmpty = false } = {}) {
   const refused = [];
   class Table extends Room {
     state = { log: [] };
@@ -21,6 +21,7 @@ async function startTable(t, online, rejoinWait) {
     }
     leave() {
       this.state.log.push(`-${this.user}`);
+      if (deletesWhenEmpty && !this.online.length) this.delete();
     }
   }
   const saved = { typedRoom: 1, version: 1, life: "abc", phase: "present", state: { log: [] }, fields: ["log"], online, replies: [] };
@@ -42,4 +43,9 @@ test("a reconnecting user keeps the seat, and only a refused visitor waits for t
   await until(() => refused.length);
   assert.equal(await join("ann"), "+bob");
   await rejected;
+});
+
+test("a visitor gets a new room if the last absent user's leave deletes the old one", async (t) => {
+  const { join } = await startTable(t, ["ann", "bob"], 500, { deletesWhenEmpty: true });
+  assert.equal(await join("eve"), "+eve");
 });
