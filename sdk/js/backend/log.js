@@ -1,12 +1,14 @@
 // Keeps text that clients choose from forging log lines or acting as a format string.
 
-import { types } from "node:util";
+import { inspect, types } from "node:util";
 /** @import { Log } from "./backend.js" */
 
 /** Characters that can break a line, control a terminal or reverse the text. */
 const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 /** Deeper than loggers print. */
 const MAX_DEPTH = 16;
+/** Starts each further line of an error's message, so that it can pass for neither a log line nor a stack frame. */
+const CONTINUATION = "\n    | ";
 
 /** @param {string} text */
 export function escapeControls(text) {
@@ -56,6 +58,7 @@ class EscapingCopier {
       if (Object.hasOwn(copy, key) || !("value" in property)) continue;
       Object.defineProperty(copy, this.#escape(key), { ...property, configurable: true, value: this.copy(property.value, depth + 1) });
     }
+    if (types.isNativeError(copy)) this.#inherit(copy, value);
     return copy;
   }
 
@@ -68,11 +71,34 @@ class EscapingCopier {
 
   /** @param {Error} error */
   #copyError({ name, message, stack = "" }) {
-    const copy = new Error(this.#escape(String(message)));
+    const copy = new Error(this.#escapeLines(String(message)));
     // The message goes first, because it may imitate a stack frame.
-    const lines = String(stack).replace(String(message), () => copy.message).split(/\n(?= {4}at )/);
-    copy.stack = lines.map((line) => this.#escape(line)).join("\n");
+    const lines = String(stack).replace(String(message), () => copy.message).split(/\n(?= {4}(?:at|\|) )/);
+    copy.stack = lines.map((line) => this.#escapeLines(line)).join("\n");
     return Object.defineProperty(copy, "name", { value: this.#escape(String(name)), writable: true, configurable: true });
+  }
+
+  /**
+   * Gives a copy its error's class. Getters and methods run on the original, which has the private fields, and their results are escaped.
+   * @param {Error} copy @param {object} error
+   */
+  #inherit(copy, error) {
+    Object.defineProperties(copy, { [inspect.custom]: { value: undefined }, toString: { value: Error.prototype.toString } });
+    for (let owner = error; owner; owner = Object.getPrototypeOf(owner)) {
+      for (const [key, { get, value, enumerable }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+        if (key in copy) continue;
+        const forward = (/** @type {unknown[]} */ ...args) => escapeThrown((get ?? value).apply(error, args));
+        if (get) Object.defineProperty(copy, key, { get: forward, enumerable: enumerable && owner === error });
+        else if (typeof value === "function") Object.defineProperty(copy, key, { value: forward });
+      }
+    }
+    Object.setPrototypeOf(copy, Object.getPrototypeOf(error));
+  }
+
+  /** @param {string} text */
+  #escapeLines(text) {
+    this.hasEscaped ||= text.includes("\n");
+    return text.split("\n").map((line) => this.#escape(line)).join(CONTINUATION);
   }
 
   /** @param {string} text */

@@ -36,3 +36,19 @@ test("a client's text cannot forge a line from a message or an exception", () =>
   }
   assert.match(logged("failed:", error)[1].stack, /\n {4}at .*log\.test\.js/);
 });
+
+test("a multi-line error keeps its class, its members and its lines", () => {
+  class CodedError extends Error {
+    #code = 7;
+    get code() {
+      return this.#code;
+    }
+    toJSON() {
+      return { code: this.#code };
+    }
+  }
+  const [, copy] = logged("failed:", new CodedError("first\nsecond"));
+  assert.ok(copy instanceof CodedError);
+  assert.deepEqual([copy.code, JSON.stringify(copy)], [7, '{"code":7}']);
+  assert.match(format(copy), /first\n {4}\| second\n {4}at /);
+});
