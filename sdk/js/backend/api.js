@@ -157,10 +157,11 @@ export class Room {
    * @template T
    * @param {string} name such as "match.move". Use a name from your code, never a client's text
    * @param {() => T} action if it returns a promise, it counts as running until that settles
+   * @param {(result: Awaited<T>) => boolean} [isRefusal] selects results that count as neither success nor failure, like a thrown CloseError
    * @returns {T}
    */
-  track(name, action) {
-    return this.#state.failures.functions.track(name, action);
+  track(name, action, isRefusal) {
+    return this.#state.failures.functions.track(name, action, isRefusal);
   }
 
   /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */

@@ -100,3 +100,35 @@ test("only a slow function is a stall, until it ends", async () => {
   await pass(7000);
   assert.deepEqual(stalls(), ["11 match.buy", "0 "]);
 });
+
+test("a refusal neither extends nor ends a streak", async () => {
+  const { room, run, traces } = await start();
+  for (let i = 0; i < 3; i++) {
+    assert.deepEqual(traces(FAILING), []);
+    await run(1, "match.drop", bug);
+    await room.track("match.drop", async () => "no", (result) => result === "no");
+    await assert.rejects(room.track("match.drop", () => Promise.reject(new CloseError(4600))));
+  }
+  assert.deepEqual(traces(FAILING), ["match.drop"]);
+});
+
+test("an unawaited rejection counts against the function that started it", async (t) => {
+  for (const event of ["uncaughtException", "unhandledRejection"]) { // the test runner's listeners would take precedence
+    const listeners = process.listeners(event);
+    process.removeAllListeners(event);
+    t.after(() => listeners.forEach((listener) => process.on(event, listener)));
+  }
+  const names = [], { run, traces, lines } = await start({
+    error(_room, _error, failure) {
+      names.push(failure.function);
+      return "continue";
+    },
+  });
+  for (let i = 1; i <= 3; i++) {
+    await run(1, "match.go", () => void Promise.resolve().then(bug));
+    await until(() => names.length === i);
+  }
+  assert.deepEqual(names, ["match.go", "match.go", "match.go"]);
+  assert.deepEqual(traces(FAILING), ["match.go"]);
+  assert.match(lines[0], /unhandled rejection in match\.go/);
+});

@@ -19,6 +19,7 @@ import { nameInLog, traitsOf } from "../handlers.js";
  * @typedef {object} Failure
  * @property {Exclude<Handler, "error" | "release">} handler
  * @property {Session<SessionData>} [session] the session for which the handler ran
+ * @property {string} [function] the name passed to `room.track`, if a tracked function caused the exception
  */
 
 /** A room whose ticks throw is not released before this age, which limits how often it is reloaded. */
@@ -73,9 +74,12 @@ export class Failures {
     const start = performance.now();
     this.#interrupted = false;
     this.excused = false;
-    return catchRejections((error) => {
-      if (performance.now() - start < CERTAIN_MS) this.#rejected(handler, error, session);
-      else this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameInLog(handler)} of room ${this.#room.label} has started`, error);
+    return catchRejections((error, attribute) => {
+      if (performance.now() - start < CERTAIN_MS) {
+        attribute?.(error);
+        return this.#rejected(handler, error, session);
+      }
+      this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameInLog(handler)} of room ${this.#room.label} has started`, error);
     }, this.streaks.has(handler) ? () => this.#endStreakOnSuccess(handler, call()) : call);
   }
 
@@ -207,7 +211,8 @@ export class Failures {
     if (!handlers.error || await room.awaitLease() === "gone" || !lease.held) return false;
 
     try {
-      const answer = await this.call("error", () => handlers.error?.(room.api, error, { handler, session }));
+      const source = this.functions.sourceOf(error), failure = { handler, session, ...source && { function: source } };
+      const answer = await this.call("error", () => handlers.error?.(room.api, error, failure));
       if (answer === "continue") return true;
       if (answer !== undefined && answer !== "reload") warnOnce('trunkline: the handler error must return "continue", "reload" or nothing');
     } catch (second) {

@@ -3,11 +3,12 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
-/** @typedef {(error: unknown) => void} OnRejection */
+/** @typedef {(error: unknown) => void} Attribute */
+/** @typedef {(error: unknown, attribute?: Attribute) => void} OnRejection */
 
 /**
  * Holds, for the async context of each handler, the function that gets its unhandled rejections. All backends of the process share it.
- * @type {AsyncLocalStorage<OnRejection | undefined>}
+ * @type {AsyncLocalStorage<{ onRejection: OnRejection, attribute?: Attribute } | undefined>}
  */
 const listeners = new AsyncLocalStorage();
 let monitoring = false;
@@ -20,7 +21,16 @@ let monitoring = false;
 export function catchRejections(onRejection, call) {
   if (!monitoring) process.on("uncaughtExceptionMonitor", intercept);
   monitoring = true;
-  return listeners.run(onRejection, call);
+  return listeners.run({ onRejection }, call);
+}
+
+/**
+ * Runs part of a handler. The handler's `onRejection` receives `attribute` with each rejection from that part.
+ * @template T @param {Attribute} attribute @param {() => T} call
+ */
+export function attributeRejections(attribute, call) {
+  const outer = listeners.getStore();
+  return outer ? listeners.run({ onRejection: outer.onRejection, attribute }, call) : call();
 }
 
 /**
@@ -39,8 +49,8 @@ export function outsideHandlers(call) {
  * @param {unknown} error @param {string} origin
  */
 function intercept(error, origin) {
-  const onRejection = listeners.getStore();
+  const { onRejection, attribute } = listeners.getStore() ?? {};
   if (!onRejection || origin !== "unhandledRejection") return;
   if (process.listenerCount("uncaughtException") > 0 || process.hasUncaughtExceptionCaptureCallback?.()) return;
-  process.once("uncaughtException", () => outsideHandlers(() => onRejection(error)));
+  process.once("uncaughtException", () => outsideHandlers(() => onRejection(error, attribute)));
 }

@@ -35,11 +35,17 @@ export class FailureStreaks {
   }
 
   /** @param {string} name */
-  failed(name) {
+  countOf(name) {
+    const streak = this.#streaks.get(name);
+    return streak && performance.now() - streak.at < EXPIRY_MS ? streak.count : 0;
+  }
+
+  /** @param {string} name @param {number} [earlier] the failures known to precede this one */
+  failed(name, earlier = 0) {
     const now = performance.now();
     for (const [other, { at }] of this.#streaks) if (now - at >= EXPIRY_MS) this.#streaks.delete(other);
-    const count = this.#streaks.get(name)?.count ?? 0;
-    if (count || this.#streaks.size < MAX_STREAKS) this.#streaks.set(name, { count: count + 1, at: now });
+    const count = this.countOf(name);
+    if (count || this.#streaks.size < MAX_STREAKS) this.#streaks.set(name, { count: Math.max(count, earlier) + 1, at: now });
     this.#report();
   }
 

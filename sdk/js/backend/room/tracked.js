@@ -1,6 +1,6 @@
 import { isPromise } from "node:util/types";
 import { CloseError } from "../checks.js";
-import { outsideHandlers } from "./rejections.js";
+import { attributeRejections, outsideHandlers } from "./rejections.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { Stalls } from "./stalls.js" */
 /** @import { FailureStreaks } from "./streaks.js" */
@@ -11,6 +11,7 @@ const SLOW_MS = 2000;
 const MAX_NAME = 100;
 
 /** @typedef {{ name: string, since: number, endStall?: () => void }} PendingCall */
+/** @typedef {(result: any) => boolean} IsRefusal */
 
 /** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
 export class TrackedFunctions {
@@ -32,20 +33,22 @@ export class TrackedFunctions {
     this.#streaks = streaks;
   }
 
-  /** @template T @param {string} name @param {() => T} action @returns {T} */
-  track(name, action) {
+  /** @template T @param {string} name @param {() => T} action @param {IsRefusal} [isRefusal] @returns {T} */
+  track(name, action, isRefusal) {
     if (typeof name !== "string" || !name || typeof action !== "function") throw new TypeError("room.track takes a name and a function");
     this.#started++;
     const serial = this.#started;
+    // An unawaited promise rejects after the call's success has ended the streak, so it resumes from this count.
+    const earlier = this.#streaks.isEmpty ? 0 : this.#streaks.countOf(cleanName(name));
     let result;
     try {
-      result = action();
+      result = attributeRejections((error) => this.#failed(name, serial, error, earlier), action);
     } catch (error) {
       this.#failed(name, serial, error);
       throw error;
     }
-    if (isPromise(result)) return /** @type {T} */ (this.#watch(name, serial, result));
-    this.#succeeded(name);
+    if (isPromise(result)) return /** @type {T} */ (this.#watch(name, serial, result, isRefusal));
+    this.#returned(name, result, isRefusal);
     return result;
   }
 
@@ -54,8 +57,8 @@ export class TrackedFunctions {
     return this.#sources.get(Object(error))?.name;
   }
 
-  /** @param {string} name @param {number} serial @param {Promise<unknown>} promise */
-  #watch(name, serial, promise) {
+  /** @param {string} name @param {number} serial @param {Promise<unknown>} promise @param {IsRefusal} [isRefusal] */
+  #watch(name, serial, promise, isRefusal) {
     /** @type {PendingCall} */
     const call = { name, since: performance.now() };
     this.#pending.add(call);
@@ -63,7 +66,7 @@ export class TrackedFunctions {
 
     return promise.then((value) => {
       this.#settled(call);
-      this.#succeeded(name);
+      this.#returned(name, value, isRefusal);
       return value;
     }, (error) => {
       this.#settled(call);
@@ -78,20 +81,20 @@ export class TrackedFunctions {
     call.endStall?.();
   }
 
-  /** @param {string} name */
-  #succeeded(name) {
-    if (!this.#streaks.isEmpty) this.#streaks.succeeded(cleanName(name));
+  /** @param {string} name @param {unknown} result @param {IsRefusal} [isRefusal] */
+  #returned(name, result, isRefusal) {
+    if (!this.#streaks.isEmpty && !isRefusal?.(result)) this.#streaks.succeeded(cleanName(name));
   }
 
-  /** @param {string} name @param {number} serial @param {unknown} error */
-  #failed(name, serial, error) {
-    if (error instanceof CloseError) return this.#succeeded(name); // an intended rejection
+  /** @param {string} name @param {number} serial @param {unknown} error @param {number} [earlier] */
+  #failed(name, serial, error, earlier) {
+    if (error instanceof CloseError) return; // an intended rejection
     const isFromNestedCall = (this.#sources.get(Object(error))?.serial ?? 0) > serial;
     if (isFromNestedCall) return;
 
     const source = { name: cleanName(name), serial };
     this.#sources.set(Object(error), source);
-    this.#streaks.failed(source.name);
+    this.#streaks.failed(source.name, earlier);
   }
 
   /** @param {number} ms */
