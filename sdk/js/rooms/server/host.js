@@ -83,7 +83,7 @@ export class Host {
   run(step) {
     const { kind, instance, room } = this;
     const name = step.name in instance.object ? `${kind.name}.${step.name}` : kind.name; // an unknown name may be a client's text
-    return room.track(name, () => this.#execute(step));
+    return room.track(name, () => this.#execute(step), (outcome) => "refused" in outcome);
   }
 
   /**
