@@ -32,7 +32,8 @@ export class Deletion {
   closeSessions() {
     // Close the sessions that had joined, and the resumed ones if the room was stored. A room that was not stored is the successor of a
     // deleted one, whose passed-on sessions also count as resumed but must stay.
-    const { sessions, wasStored } = this.#room, returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed);
+    const { sessions, wasStored } = this.#room;
+    const returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed && !sessions.deferred.has(session.key));
     for (const session of [...this.#present, ...returning]) sessions.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }
 
