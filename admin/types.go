@@ -193,6 +193,8 @@ type Backend struct {
 type RoomList struct {
 	Rooms []Room `json:"rooms"`
 	Next  string `json:"next,omitempty"`
+	// UnloadedFailing has the rooms that were released while a function kept throwing. Only the first page has it.
+	UnloadedFailing []Room `json:"unloadedFailing,omitempty"`
 }
 
 // Room describes a room: its status, backend and epoch, its number of sessions, its alarm and home, and any failure, crash or stall.

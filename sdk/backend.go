@@ -64,6 +64,7 @@ type Backend struct {
 	// These are the backend's parts, such as its rooms and its connector. The type of each part says what guards its fields.
 	roomTable
 	connector connector
+	streaks   unloadedStreaks
 	workers   workerPool
 	stalls    stalls
 	unsavable unsavableRooms

@@ -268,6 +268,7 @@ func (r *Room) handleGone(initialized bool) {
 	if initialized {
 		r.callGone()
 	}
+	r.b.streaks.keep(r.id, r.failures.streaks)
 	r.mu.Lock()
 	r.worker.inbox.stopped = true
 	r.mu.Unlock()

@@ -220,6 +220,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 	}
 
 	r.life.unborn = !loading && r.commits.Saved() == nil
+	r.failures.streaks = r.b.streaks.take(r.id)
 	err := r.failures.callWithoutRecovery(handler, func() error {
 		switch {
 		case loading && h.Load != nil:

@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -71,4 +72,25 @@ func (f *failureStreaks) report(env *roomEnv) {
 	if att := env.lastTunnel(); att.tun.SupportsTraces() {
 		att.sendNotice(notice)
 	}
+}
+
+// unloadedStreaks keeps the streaks of unloaded rooms until they expire, so that the next load extends or clears the node's report. It is
+// safe for concurrent use.
+type unloadedStreaks struct {
+	rooms sync.Map // wire.RoomID to *failureStreaks
+}
+
+func (u *unloadedStreaks) keep(id wire.RoomID, f failureStreaks) {
+	f.streaks = slices.DeleteFunc(slices.Clone(f.streaks), failureStreak.isExpired)
+	if len(f.streaks) > 0 {
+		u.rooms.Store(id, &f)
+		time.AfterFunc(tunnel.FailingTTL, func() { u.rooms.CompareAndDelete(id, &f) })
+	}
+}
+
+func (u *unloadedStreaks) take(id wire.RoomID) failureStreaks {
+	if f, ok := u.rooms.LoadAndDelete(id); ok {
+		return *f.(*failureStreaks)
+	}
+	return failureStreaks{}
 }

@@ -251,7 +251,7 @@
 // application's own function.
 //
 // B sends TraceFailing while a room keeps running although one of its functions keeps failing. O only shows that to operators. The
-// report lasts until the next one, the end of the epoch or the tunnel, or ten minutes after the failure.
+// report lasts until the next one, the end of the tunnel, the room's load on another backend, or ten minutes after the failure.
 //
 // During a rollout, O sends TraceAskCheck, and B answers each one with TraceChecked. Check describes that exchange.
 //

@@ -68,6 +68,9 @@ func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 			writeRow(t, s.Room, orDash(s.Name), names(s.App), roomStatus(s), orDash(s.BackendName), s.Backend, orDash(s.NodeID),
 				orDash(s.Region), s.Sessions, s.Epoch, roomProblem(s))
 		}
+		for _, s := range list.UnloadedFailing {
+			writeRow(t, s.Room, orDash(s.Name), names(s.App), roomStatus(s), "-", "-", "-", "-", s.Sessions, "-", roomProblem(s))
+		}
 		writeNextPage(t, list)
 	})
 }

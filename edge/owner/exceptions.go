@@ -17,7 +17,8 @@ type Exception struct {
 	Epoch    wire.Epoch
 	At       time.Time
 
-	gen wire.Gen // of the tunnel that carried the report
+	Backend wire.BackendID
+	gen     wire.Gen // of the tunnel that carried the report
 }
 
 // exceptionReports keeps each room's Exception for tunnel.FailingTTL. It is safe for concurrent use.
@@ -36,6 +37,7 @@ func (r *exceptionReports) set(from *backendConn, id wire.RoomID, e Exception) {
 	if !from.isAssigned(id, e.Epoch) {
 		return
 	}
+	e.Backend = from.Backend
 	e.gen = from.Gen
 
 	r.mu.Lock()
@@ -52,14 +54,14 @@ func (r *exceptionReports) get(key room.Key) (Exception, bool) {
 	return r.rooms.Get(key)
 }
 
-// Exception returns the latest report about a room. Only a fatal one outlasts its epoch and its tunnel.
+// Exception returns the latest report about a room. It outlasts the room's release, but only a fatal one outlasts its tunnel.
 func (o *Owner) Exception(key room.Key) (Exception, bool) {
 	e, ok := o.exceptions.get(key)
 	if !ok || e.IsFatal {
 		return e, ok
 	}
-	t := o.Tunnel(o.rooms.Row(key).Backend)
-	return e, t != nil && t.Gen == e.gen && t.isAssigned(key.ID, e.Epoch)
+	t := o.Tunnel(e.Backend)
+	return e, t != nil && t.Gen == e.gen
 }
 
 // ReportedRooms returns the rooms for which this node's backends have reported a fault, an exception or a slow function. Some may have

@@ -186,6 +186,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodAbilities.Handler(a.rooms.localAbilities),
 		methodCheck.Handler(a.rooms.checkLocal),
 		methodOverdue.Answer(a.rooms.listLocalOverdue),
+		methodUnloadedFailing.Answer(a.rooms.localUnloadedFailing),
 		methodWebhookCounts.Answer(a.apps.countDeliveries),
 		methodLive.Answer(a.overview.reportLive),
 	)...)

@@ -2,12 +2,15 @@ package adminapi
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 	"github.com/trunkline-edge/trunkline/server/history"
@@ -16,11 +19,13 @@ import (
 )
 
 const (
-	// maxLiveBrokenRooms limits the broken rooms that one node adds to the console's overview.
+	// maxLiveBrokenRooms limits the broken rooms that one node adds to the console's overview or the room list.
 	maxLiveBrokenRooms = 100
 	// maxFunctionLabels limits each app's series in a metric, because its backends choose the names.
 	maxFunctionLabels = 10
 )
+
+var methodUnloadedFailing = rpc.Method[*wire.AppID, []admin.Room]{Name: "unloaded-failing", Bulk: true}
 
 // describeFailure returns why a room is failing on a backend of this node, or nil.
 func (h *describer) describeFailure(app wire.AppID, id wire.RoomID) *admin.RoomFailure {
@@ -28,11 +33,16 @@ func (h *describer) describeFailure(app wire.AppID, id wire.RoomID) *admin.RoomF
 		return fault
 	}
 	exception, ok := h.router.Owner().Exception(room.Key{App: app, ID: id})
+	isOnNextBackend := func(a admin.Assignment) bool {
+		return a.Epoch > uint64(exception.Epoch) && a.Backend != uint64(exception.Backend)
+	}
 	switch {
 	case !ok:
 		return nil
 	case exception.IsFatal:
 		return history.RepeatedFailure(h.history.Room(app, id).Assignments, time.Now())
+	case slices.ContainsFunc(h.history.Room(app, id).Assignments, isOnNextBackend):
+		return nil // that backend may run fixed code, and cannot clear this report
 	}
 	return &admin.RoomFailure{Step: exception.Function, Function: exception.Function, Time: exception.At.UTC()}
 }
@@ -54,6 +64,34 @@ func (h *describer) brokenRooms(app *wire.AppID, limit int) (notes []roomNote) {
 		}
 	}
 	return notes
+}
+
+// localUnloadedFailing returns the rooms that this node's backends released while a function kept throwing. A nil app selects all apps.
+func (h *roomHandler) localUnloadedFailing(_ context.Context, app *wire.AppID) (rooms []admin.Room) {
+	for _, note := range h.brokenRooms(app, maxLiveBrokenRooms) {
+		appID, _ := wire.ParseAppID(note.App) // brokenRooms wrote it
+		_, isListed := h.cluster.Table().Lookup(appID, roomID(appID, note.Room))
+		if !isListed && note.isFailing() && note.Failing.Step == note.Failing.Function {
+			rooms = append(rooms, admin.Room{App: note.App, Room: note.Room, Name: note.Name, Status: "resting", Failing: note.Failing})
+		}
+	}
+	return rooms
+}
+
+// unloadedFailing gathers localUnloadedFailing from the nodes that respond within queryTimeout.
+func (h *roomHandler) unloadedFailing(ctx context.Context, apps []wire.AppID) []admin.Room {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+
+	var only *wire.AppID
+	if len(apps) == 1 {
+		only = &apps[0]
+	}
+	lists, _ := peers.CallAll(ctx, h.cluster.Nodes(), methodUnloadedFailing, only)
+	return slices.DeleteFunc(slices.Concat(lists...), func(r admin.Room) bool {
+		app, err := wire.ParseAppID(r.App)
+		return err != nil || !slices.Contains(apps, app)
+	})
 }
 
 func (n roomNote) isFailing() bool {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
@@ -128,7 +129,12 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 	for i := range out.Rooms {
 		counted = append(counted, &out.Rooms[i])
 	}
+	var asking sync.WaitGroup // an unresponsive node must delay the response only once
+	if !page.resume && r.URL.Query().Get("status") == "" {
+		asking.Go(func() { out.UnloadedFailing = h.unloadedFailing(r.Context(), ids) })
+	}
 	h.completeRooms(r.Context(), counted, nil)
+	asking.Wait()
 	return out, nil
 }
 

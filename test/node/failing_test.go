@@ -91,6 +91,14 @@ func TestEveryNodeNamesAFailingOrHungFunction(t *testing.T) {
 	leaving.SendText(t, "release")
 	expectOutput(t, edge, `bad:view .* running .* -\n`, "rooms")
 	harness.WaitFor(t, "two rooms to recover", func() bool { return owner.Metric("trunkline_failing_rooms") == 1 })
+
+	idle := app.Connect(t, in("bad:idle"))
+	expectOutput(t, edge, `bad:idle .* failing .* match.view-fails\n`, "rooms")
+	idle.Stop()
+	expectOutput(t, edge, `bad:idle .* resting .* match.view-fails\n`, "rooms")
+	harness.WaitFor(t, "the unloaded room in the metric", func() bool { return owner.Metric("trunkline_failing_rooms") == 2 })
+	backend.Kill()
+	harness.WaitFor(t, "the report to end with its backend", func() bool { return owner.Metric("trunkline_failing_rooms") <= 1 })
 }
 
 func expectInOverview(t *testing.T, n *harness.Node, text string) {

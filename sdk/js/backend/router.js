@@ -43,6 +43,8 @@ export class Router {
   retries = new Retries();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
+  /** @type {import("./room/streaks.js").UnloadedStreaks} */
+  #streaks = new Map();
   /** The Trace frames of rooms that are about to be loaded. @type {Map<bigint, Required<Frame>[]>} */
   #earlyTraces = new Map();
   #onRemove = () => {};
@@ -153,6 +155,7 @@ export class Router {
   /** @param {RoomState} room */
   remove(room) {
     this.rooms.delete(room.id);
+    room.failures.streaks.keepIn(this.#streaks);
     this.#onRemove();
     this.delayLoad(room.id, room.idle());
   }
@@ -261,6 +264,7 @@ export class Router {
     for (const frame of this.#earlyTraces.get(id) ?? []) if (frame.epoch === epoch) room.trace.receive(frame);
     this.#earlyTraces.delete(id);
     if (previous) room.enqueue(() => this.stalls.during(room, CAUSES.previous, previous));
+    room.failures.streaks.takeFrom(this.#streaks);
     this.rooms.set(id, room);
     return room;
   }

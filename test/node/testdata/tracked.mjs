@@ -1,4 +1,5 @@
 // A game whose rooms are broken in the way that their names say. Any message repairs a room, and "release" also unloads it.
+// A room also unloads when its client leaves.
 import { serve } from "../../../sdk/js/backend/backend.js";
 
 const [nodes, secret] = process.argv.slice(2), repaired = new Set();
@@ -18,5 +19,6 @@ serve({ nodes, secret, plain: true }, {
     repaired.add(room.name);
     if (String(message) === "release") room.release();
   },
+  leave: (room) => room.release(),
   error: () => "continue",
 });

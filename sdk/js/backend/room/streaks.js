@@ -13,6 +13,11 @@ const EXPIRY_MS = 600_000;
 const REFRESH_MS = 1000;
 const MAX_STREAKS = 100;
 
+/**
+ * The streaks of a backend's unloaded rooms, by room ID.
+ * @typedef {Map<bigint, { streaks: Map<string, { count: number, at: number }>, reported: { name: string, at: number } }>} UnloadedStreaks
+ */
+
 /** Counts the consecutive failures of each function of a room, and tells the node which one keeps failing. */
 export class FailureStreaks {
   #room;
@@ -53,6 +58,25 @@ export class FailureStreaks {
   succeeded(name) {
     const hadStreak = this.#streaks.delete(name);
     if (hadStreak) this.#report();
+  }
+
+  /** Keeps the streaks until they expire, so that the room's next load extends or clears the report. @param {UnloadedStreaks} unloaded */
+  keepIn(unloaded) {
+    const { id } = this.#room, streaks = new Map();
+    for (const [name, streak] of this.#streaks) if (this.countOf(name)) streaks.set(name, streak);
+    if (!streaks.size) return;
+    const kept = { streaks, reported: this.#reported };
+    unloaded.set(id, kept);
+    setTimeout(() => unloaded.get(id) === kept && unloaded.delete(id), EXPIRY_MS).unref();
+  }
+
+  /** @param {UnloadedStreaks} unloaded */
+  takeFrom(unloaded) {
+    const kept = unloaded.get(this.#room.id);
+    if (!kept) return;
+    unloaded.delete(this.#room.id);
+    this.#streaks = kept.streaks;
+    this.#reported = kept.reported;
   }
 
   /** Repeats the report on a new tunnel. */
