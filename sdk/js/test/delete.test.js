@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { CloseError } from "../backend/checks.js";
 import { FencedError, directoryBucket, openStore } from "../backend/backend.js";
 import { ACK, CLOSE, RESUMED, ROOM_RELEASE } from "../codec.js";
 import { START, World } from "./alarms.js";
@@ -109,4 +110,18 @@ test("a room stays whole if its handler throws after the deletion, or deletes it
   await world.backend({ load: (room) => room.delete() }).request(() => {});
   assert.match(world.log, /delete room: the room is still loading/);
   assert.deepEqual(world.take(), []);
+});
+
+test("a rejected client whose retry arrives during the deletion goes to the successor", async (t) => {
+  const world = new World(t);
+  await world.backend().request((room) => room.release());
+  const { frames, receive, router } = world.backend({ join() { throw new CloseError(4100); } });
+  receive(open);
+  await until(() => frames.some(({ type }) => type === CLOSE));
+  receive({ type: CLOSE, code: 4100 });
+  await router.rooms.get(2n).idle();
+  router.rooms.get(2n).api.delete();
+  receive({ ...open, flags: RESUMED, channel: 2 });
+  await until(() => frames.some(({ type, code }) => type === ROOM_RELEASE || code === 4000));
+  assert.deepEqual(frames.filter(({ type }) => type === CLOSE).map(({ code }) => code), [4100]);
 });

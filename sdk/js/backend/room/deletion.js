@@ -33,7 +33,7 @@ export class Deletion {
     // Close the sessions that had joined, and the resumed ones if the room was stored. A room that was not stored is the successor of a
     // deleted one, whose passed-on sessions also count as resumed but must stay.
     const { sessions, wasStored } = this.#room;
-    const returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed && !sessions.deferred.has(session.key));
+    const returning = [...sessions.byKey.values()].filter((session) => wasStored && session.resumed && !sessions.rejected.has(session.key));
     for (const session of [...this.#present, ...returning]) sessions.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted"));
   }
 

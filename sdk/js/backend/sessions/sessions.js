@@ -65,8 +65,8 @@ export class RoomSessions {
    * @type {Map<string, { connection: string, lastHandled: number }>}
    */
   #ended = new Map();
-  /** The keys of the clients that `join` last told to retry. They reconnect as resumed, but have not joined. @type {Map<string, true>} */
-  deferred = new Map();
+  /** The keys of the clients that `join` last rejected. They retry as resumed, but have not joined. @type {Map<string, true>} */
+  rejected = new Map();
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
@@ -174,7 +174,7 @@ export class RoomSessions {
     if (refusal) return this.closeSession(session, refusal);
 
     naming.take(session.roomName);
-    this.deferred.delete(session.key);
+    this.rejected.delete(session.key);
     this.#joining = session;
     this.present.set(session.api, session);
     session.connected = true;
@@ -185,7 +185,7 @@ export class RoomSessions {
     } catch (error) {
       this.present.delete(session.api);
       session.connected = false;
-      if (error instanceof CloseError && error.code === 1013) remember(this.deferred, session.key, true);
+      if (error instanceof CloseError) remember(this.rejected, session.key, true);
       if (error instanceof CloseError) return this.closeSession(session, error);
       this.closeSession(session, new CloseError(1011));
       return await this.#room.failures.recover("join", error, session.api);

@@ -2,13 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { Room, refuse } from "../../rooms/server/rooms.js";
 import { until } from "../node.js";
 import { start } from "../typed.js";
 
 /** Starts a table with two seats, whose last backend crashed while these users were online. */
-async function startTable(t, online, rejoinWait, onLeave) {
+async function startTable(t, online, rejoinWait, { deletesWhenEmpty = false } = {}) {
   const refused = [];
   class Table extends Room {
     state = { log: [] };
@@ -22,7 +21,7 @@ async function startTable(t, online, rejoinWait, onLeave) {
     }
     leave() {
       this.state.log.push(`-${this.user}`);
-      return onLeave?.(this);
+      if (deletesWhenEmpty && !this.online.length) this.delete();
     }
   }
   const saved = { typedRoom: 1, version: 1, life: "abc", phase: "present", state: { log: [] }, fields: ["log"], online, replies: [] };
@@ -47,11 +46,6 @@ test("a reconnecting user keeps the seat, and only a refused visitor waits for t
 });
 
 test("a visitor gets a new room if the last absent user's leave deletes the old one", async (t) => {
-  const { join } = await startTable(t, ["ann", "bob"], 500, (table) => table.online.length || table.delete());
-  assert.equal(await join("eve"), "+eve");
-});
-
-test("a visitor whose retry arrives during the deletion gets a new room too", async (t) => {
-  const { join } = await startTable(t, ["ann", "bob"], 200, (table) => sleep(800).then(() => table.delete()));
+  const { join } = await startTable(t, ["ann", "bob"], 500, { deletesWhenEmpty: true });
   assert.equal(await join("eve"), "+eve");
 });
