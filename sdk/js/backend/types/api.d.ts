@@ -111,9 +111,10 @@ export declare class Room<RoomData = any, SessionData = any> {
      * @template T
      * @param {string} name such as "match.move". Use a name from your code, never a client's text
      * @param {() => T} action if it returns a promise, it counts as running until that settles
+     * @param {(result: Awaited<T>) => boolean} [isRefusal] selects results that count as neither success nor failure, like a thrown CloseError
      * @returns {T}
      */
-    track<T>(name: string, action: () => T): T;
+    track<T>(name: string, action: () => T, isRefusal?: (result: Awaited<T>) => boolean): T;
     /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
     release(): void;
     /**

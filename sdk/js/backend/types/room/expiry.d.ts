@@ -27,12 +27,6 @@ export declare class Expiry {
      * as a count of wrong passwords does.
      */
     acceptIfChanged(): Promise<void>;
-    /**
-     * Decides whether a new room is stored after a user's join. A join that closes normally has served its client, as a lobby does. Where
-     * a commit could block a kind, it must also have posted, because 1000 is the default code and may be meant as a rejection.
-     * @param {boolean} closedNormally
-     */
-    afterJoin(closedNormally: boolean): Promise<void>;
     /** Stores a new room that posts after a caller with a token has come. The post may be from a timer, which `acceptIfChanged` misses. */
     posted(): void;
     /** Starts the room's idle time, and with a store the timer of `releaseAfter`, if set. Call it after the load, as nobody may ever join. */

@@ -11,6 +11,10 @@ export type Failure<SessionData = any> = {
      * the session for which the handler ran
      */
     session?: Session<SessionData>;
+    /**
+     * the name passed to `room.track`, if a tracked function caused the exception
+     */
+    function?: string;
 };
 /**
  * Calls a room's handlers, and decides after an exception or an unhandled rejection whether the room goes on or is released. Its async

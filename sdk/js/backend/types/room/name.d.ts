@@ -14,10 +14,10 @@ declare class UnclaimedError extends CloseError {
  */
 export declare const nameOf: (id: string, text?: string) => string;
 /**
- * Reports whether an ID such as "lobby" is too short to be a likely hash of another name. About 1 in 2,500 hashes matches.
+ * Reports whether an ID such as "lobby" is unlikely to be the hash of another name. About 1 in 2,400 hashes matches.
  * @param {string} id
  */
-export declare const isShortName: (id: string) => boolean;
+export declare const looksLikeName: (id: string) => boolean;
 /** Gives a nameless room the name of one of its callers, and resolves the conflict if that name selects another kind of room. */
 export declare class RoomNaming {
     #private;

@@ -1,4 +1,18 @@
 import type { RoomState } from "./room.js";
+export type UnloadedStreaks = Map<bigint, {
+    streaks: Map<string, {
+        count: number;
+        at: number;
+    }>;
+    reported: {
+        name: string;
+        at: number;
+    };
+}>;
+/**
+ * The streaks of a backend's unloaded rooms, by room ID.
+ * @typedef {Map<bigint, { streaks: Map<string, { count: number, at: number }>, reported: { name: string, at: number } }>} UnloadedStreaks
+ */
 /** Counts the consecutive failures of each function of a room, and tells the node which one keeps failing. */
 export declare class FailureStreaks {
     #private;
@@ -8,9 +22,15 @@ export declare class FailureStreaks {
     /** @param {string} name */
     has(name: string): boolean;
     /** @param {string} name */
-    failed(name: string): void;
+    countOf(name: string): number;
+    /** @param {string} name @param {number} [earlier] the failures known to precede this one */
+    failed(name: string, earlier?: number): void;
     /** @param {string} name */
     succeeded(name: string): void;
+    /** Keeps the streaks until they expire, so that the room's next load extends or clears the report. @param {UnloadedStreaks} unloaded */
+    keepIn(unloaded: UnloadedStreaks): void;
+    /** @param {UnloadedStreaks} unloaded */
+    takeFrom(unloaded: UnloadedStreaks): void;
     /** Repeats the report on a new tunnel. */
     resume(): void;
 }

@@ -6,14 +6,16 @@ export type PendingCall = {
     since: number;
     endStall?: () => void;
 };
+export type IsRefusal = (result: any) => boolean;
 /** @typedef {{ name: string, since: number, endStall?: () => void }} PendingCall */
+/** @typedef {(result: any) => boolean} IsRefusal */
 /** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
 export declare class TrackedFunctions {
     #private;
     /** @param {RoomState} room @param {Stalls} stalls @param {FailureStreaks} streaks */
     constructor(room: RoomState, stalls: Stalls, streaks: FailureStreaks);
-    /** @template T @param {string} name @param {() => T} action @returns {T} */
-    track<T>(name: string, action: () => T): T;
+    /** @template T @param {string} name @param {() => T} action @param {IsRefusal} [isRefusal] @returns {T} */
+    track<T>(name: string, action: () => T, isRefusal?: IsRefusal): T;
     /** Returns the name of the tracked function that threw an error, if any. @param {unknown} error */
     sourceOf(error: unknown): string | undefined;
 }

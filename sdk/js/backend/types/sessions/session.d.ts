@@ -38,8 +38,6 @@ export declare class SessionState {
     /** Whether a close waits for the commit of the session's last message. */
     refused: boolean;
     closed: boolean;
-    /** Whether the backend has closed the session with code 1000. */
-    closedNormally: boolean;
     /** The session's entry in the list of connected players, once that is needed. @type {string | undefined} */
     player: string | undefined;
     /** The response to a WebSocket upgrade, until it is sent as the session's first message. @type {Buffer | undefined} */

@@ -16,6 +16,8 @@ export declare class RoomSessions {
     byKey: Map<string, SessionState>;
     /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
     present: Map<Session, SessionState>;
+    /** The keys of the clients that `join` last rejected. They retry as resumed, but have not joined. @type {Map<string, true>} */
+    rejected: Map<string, true>;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /**
