@@ -13,6 +13,11 @@ const EXPIRY_MS = 600_000;
 const REFRESH_MS = 1000;
 const MAX_STREAKS = 100;
 
+/**
+ * The streaks of a backend's unloaded rooms, by room ID.
+ * @typedef {Map<bigint, { streaks: Map<string, { count: number, at: number }>, reported: { name: string, at: number } }>} UnloadedStreaks
+ */
+
 /** Counts the consecutive failures of each function of a room, and tells the node which one keeps failing. */
 export class FailureStreaks {
   #room;
@@ -35,11 +40,17 @@ export class FailureStreaks {
   }
 
   /** @param {string} name */
-  failed(name) {
+  countOf(name) {
+    const streak = this.#streaks.get(name);
+    return streak && performance.now() - streak.at < EXPIRY_MS ? streak.count : 0;
+  }
+
+  /** @param {string} name @param {number} [earlier] the failures known to precede this one */
+  failed(name, earlier = 0) {
     const now = performance.now();
     for (const [other, { at }] of this.#streaks) if (now - at >= EXPIRY_MS) this.#streaks.delete(other);
-    const count = this.#streaks.get(name)?.count ?? 0;
-    if (count || this.#streaks.size < MAX_STREAKS) this.#streaks.set(name, { count: count + 1, at: now });
+    const count = this.countOf(name);
+    if (count || this.#streaks.size < MAX_STREAKS) this.#streaks.set(name, { count: Math.max(count, earlier) + 1, at: now });
     this.#report();
   }
 
@@ -47,6 +58,25 @@ export class FailureStreaks {
   succeeded(name) {
     const hadStreak = this.#streaks.delete(name);
     if (hadStreak) this.#report();
+  }
+
+  /** Keeps the streaks until they expire, so that the room's next load extends or clears the report. @param {UnloadedStreaks} unloaded */
+  keepIn(unloaded) {
+    const { id } = this.#room, streaks = new Map();
+    for (const [name, streak] of this.#streaks) if (this.countOf(name)) streaks.set(name, streak);
+    if (!streaks.size) return;
+    const kept = { streaks, reported: this.#reported };
+    unloaded.set(id, kept);
+    setTimeout(() => unloaded.get(id) === kept && unloaded.delete(id), EXPIRY_MS).unref();
+  }
+
+  /** @param {UnloadedStreaks} unloaded */
+  takeFrom(unloaded) {
+    const kept = unloaded.get(this.#room.id);
+    if (!kept) return;
+    unloaded.delete(this.#room.id);
+    this.#streaks = kept.streaks;
+    this.#reported = kept.reported;
   }
 
   /** Repeats the report on a new tunnel. */

@@ -65,6 +65,8 @@ export class RoomSessions {
    * @type {Map<string, { connection: string, lastHandled: number }>}
    */
   #ended = new Map();
+  /** The keys of the clients that `join` last rejected. They retry as resumed, but have not joined. @type {Map<string, true>} */
+  rejected = new Map();
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
@@ -144,7 +146,7 @@ export class RoomSessions {
    */
   #joinWatched(channel, resumed) {
     const { unsavable, expiry } = this.#room, { session } = channel, mayKeepRoom = expiry.isNew && session.api.user;
-    const join = () => mayKeepRoom ? this.#join(channel, resumed).then(() => expiry.afterJoin(session.closedNormally)) : this.#join(channel, resumed);
+    const join = () => mayKeepRoom ? this.#join(channel, resumed).then(() => expiry.acceptIfChanged()) : this.#join(channel, resumed);
     channel.joinTask = undefined;
     if (!unsavable.on) return join();
     const skip = () => this.closeSession(session, new CloseError(1011));
@@ -172,6 +174,7 @@ export class RoomSessions {
     if (refusal) return this.closeSession(session, refusal);
 
     naming.take(session.roomName);
+    this.rejected.delete(session.key);
     this.#joining = session;
     this.present.set(session.api, session);
     session.connected = true;
@@ -182,6 +185,7 @@ export class RoomSessions {
     } catch (error) {
       this.present.delete(session.api);
       session.connected = false;
+      if (error instanceof CloseError) remember(this.rejected, session.key, true);
       if (error instanceof CloseError) return this.closeSession(session, error);
       this.closeSession(session, new CloseError(1011));
       return await this.#room.failures.recover("join", error, session.api);
@@ -398,7 +402,6 @@ export class RoomSessions {
     }
 
     session.closed = true;
-    session.closedNormally = error.code === 1000;
     if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
     for (const channel of session.channels) {
       channel.resendUnconfirmed();
