@@ -85,8 +85,8 @@ function handlersOfKind(kind, settings) {
     request: ({ data }, request, caller) => answer(data.host, request, caller),
     alarm: ({ data }, { retries }) => data.alarm.fire(retries),
     // An exception has changed nothing, so the room continues. If `postFailed` has thrown, it reloads, so that the SDK calls that again.
-    error(room, error, { handler, session }) {
-      settings.reporter.notify(error, { room: room.name, function: kind.name, user: session?.user });
+    error(room, error, { handler, session, function: name = kind.name }) {
+      settings.reporter.notify(error, { room: room.name, function: name, user: session?.user });
       return handler === "postFailed" ? "reload" : "continue";
     },
   };

@@ -18,11 +18,10 @@ export declare class Draft {
     /** @type {object} */
     get state(): object;
     set state(state: object);
-    /**
-     * Returns what the function gets when it reads an object.
-     * @param {object} value @param {Guard} parent @param {string} key @param {boolean} [isHeld] as for `Loans.borrow`
-     */
-    expose(value: object, parent: Guard, key: string, isHeld?: boolean): any;
+    /** Returns what the function gets when it reads an object. @param {object} value @param {Guard} parent @param {string} key */
+    expose(value: object, parent: Guard, key: string): any;
+    /** Borrows an object that the function may write to without reading it back. @param {object} value @param {() => string} path */
+    hold(value: object, path: () => string): void;
     /** Returns the one representation that a value has inside the draft. @param {unknown} value @returns {any} */
     unwrap(value: unknown): any;
     /**

@@ -33,4 +33,6 @@ export declare class Loans {
     end(): void;
     /** Undoes the writes of a function that kept running after `end`, except to objects that another function has borrowed since. */
     restoreAgain(): void;
+    /** @param {object} object */
+    owns(object: object): boolean;
 }
