@@ -19,11 +19,16 @@ const PAGE = /^[\w-]{1,40}$/;
  * passes each message once, and commits the reply with its effect.
  * @param {Host} host @param {Session} session @param {Buffer} data
  */
-export async function receiveMessage(host, session, data) {
+export function receiveMessage(host, session, data) {
   const { record } = host, message = decode(data), { life = record.life } = message;
   if (life === record.life) return handleMessage(host, session, message);
   if (!isFirstLife(life) || !isFirstLife(record.life)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
-  for (const due of resumeFirstLife(session, message, data.length)) await handleMessage(host, session, due).catch((error) => host.report(error));
+  return handleResent(host, session, resumeFirstLife(session, message, data.length));
+}
+
+/** @param {Host} host @param {Session} session @param {Up[]} messages */
+async function handleResent(host, session, messages) {
+  for (const message of messages) await handleMessage(host, session, message).catch((error) => host.report(error));
 }
 
 /** @param {Host} host @param {Session} session @param {Up} message */

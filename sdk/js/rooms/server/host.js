@@ -80,7 +80,7 @@ export class Host {
    * @param {Step} step
    * @returns {Promise<Outcome>}
    */
-  run(step) {
+  async run(step) {
     const { kind, instance, room } = this;
     const name = step.name in instance.object ? `${kind.name}.${step.name}` : kind.name; // an unknown name may be a client's text
     return room.track(name, () => this.#execute(step), (outcome) => "refused" in outcome);
@@ -117,21 +117,36 @@ export class Host {
 
   /**
    * A synchronous function ends without yielding, so that no other room sees its writes to borrowed objects.
-   * @param {Step} step @returns {Promise<Outcome>}
+   * @param {Step} step @returns {Outcome | Promise<Outcome>}
    */
-  async #execute(step) {
-    const { name, action, moment = this.#moment, online = moment.online, returns, access } = step;
-    const run = new Run(this.#surroundings, { ...moment, online }, step);
+  #execute(step) {
+    const { name, action, moment = this.#moment, online = moment.online, access } = step;
+    const run = new Run(this.#surroundings, online === moment.online ? moment : { ...moment, online }, step);
     if (access === "read") run.builtins.arm(); // its state has no guard
-    let result, isAsync = false;
+
+    let result;
     try {
-      try {
-        result = run.enter(action);
-        isAsync = isThenable(result);
-        if (isAsync) result = await withTimeout(result, this.#timeout, `${this.kind.name}.${name}`);
-      } finally {
-        run.checkWrites(isAsync);
-      }
+      result = run.enter(action);
+    } catch (error) {
+      return this.#finish(step, run, { error });
+    }
+    if (!isThenable(result)) return this.#finish(step, run, { result });
+
+    const running = Promise.resolve(result);
+    run.hasAwaited = true;
+    return withTimeout(running, this.#timeout, `${this.kind.name}.${name}`).then((value) => this.#finish(step, run, { result: value }), (error) => {
+      if (error instanceof FunctionTimeout) run.timeOut(running);
+      return this.#finish(step, run, { error });
+    });
+  }
+
+  /** @param {Step} step @param {Run} run @param {{ result: unknown } | { error: unknown }} end @returns {Outcome} */
+  #finish(step, run, end) {
+    const { name, returns, access } = step;
+    try {
+      run.checkWrites();
+      if ("error" in end) throw end.error;
+      const { result } = end;
       if (result instanceof Refusal) return outcomeOf(result);
       if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
 
@@ -140,7 +155,6 @@ export class Host {
       return { value };
     } catch (error) {
       if (error instanceof Refusal && !WITHOUT_CALLER.includes(name)) return outcomeOf(error);
-      if (error instanceof FunctionTimeout) run.timeOut(Promise.resolve(result));
       throw new FunctionError(this.kind.name, step, run.explain(error));
     } finally {
       run.end();

@@ -81,6 +81,7 @@ export function encodeUse(method, args) {
 
 /** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
 export class Run {
+  hasAwaited = false;
   hasEnded = false;
   hasTimedOut = false;
   hasReadCaller = false;
@@ -188,10 +189,10 @@ export class Run {
     return paths ? new TypeError(`${error.message}; ${paths} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
   }
 
-  /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} hasAwaited */
-  checkWrites(hasAwaited) {
+  /** Throws if the function wrote to a built-in object, or to one that another room was using. */
+  checkWrites() {
     try {
-      this.#draft?.loans.check(hasAwaited);
+      this.#draft?.loans.check(this.hasAwaited);
     } finally {
       this.builtins.check();
     }

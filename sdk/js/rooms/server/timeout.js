@@ -9,12 +9,12 @@ export const isThenable = (value) => typeof value?.then === "function";
 
 /**
  * Settles like `pending`, or rejects with a FunctionTimeout. Error trackers group those by their message, so it has the function's name.
- * @param {unknown} pending @param {number | undefined} ms @param {string} name
+ * @param {Promise<unknown>} pending @param {number | undefined} ms @param {string} name
  */
 export function withTimeout(pending, ms, name) {
   if (ms === undefined) return pending;
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => reject(new FunctionTimeout(`${name} exceeded the functionTimeout of ${ms} ms`)), ms).unref();
-    Promise.resolve(pending).then(resolve, reject).then(() => clearTimeout(timer));
+    pending.then(resolve, reject).then(() => clearTimeout(timer));
   });
 }

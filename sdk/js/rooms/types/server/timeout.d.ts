@@ -5,6 +5,6 @@ export declare class FunctionTimeout extends Error {
 export declare const isThenable: (value: any) => value is PromiseLike<unknown>;
 /**
  * Settles like `pending`, or rejects with a FunctionTimeout. Error trackers group those by their message, so it has the function's name.
- * @param {unknown} pending @param {number | undefined} ms @param {string} name
+ * @param {Promise<unknown>} pending @param {number | undefined} ms @param {string} name
  */
-export declare function withTimeout(pending: unknown, ms: number | undefined, name: string): unknown;
+export declare function withTimeout(pending: Promise<unknown>, ms: number | undefined, name: string): Promise<any>;
