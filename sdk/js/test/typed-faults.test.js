@@ -90,6 +90,19 @@ test("sendTo never broadcasts, and send warns once about an undefined user", asy
   assert.deepEqual([heard.slice(2), warnings.length], [["hello", "hello"], 1]);
 });
 
+test("a client's path through a number reaches no prototype, however it is spelled", async (t) => {
+  class Sheet extends Room {
+    state = { count: 1 };
+    put = call(z.array(z.string()), ([a, b, c]) => void (this.state[a][b][c] = 1));
+  }
+  const game = await start(t, { sheet: Sheet }, { allowFailures: true }), eve = await game.app.join("sheet", "eve");
+  for (const key of ["__proto__", "\\u005f_proto__"]) {
+    await eve.send(`{"page":"p","n":1,"settled":0,"call":"put","input":["count","${key}","toFixed"]}`);
+    assert.match(game.failures.pop().message, /Number\.prototype\.toFixed/);
+    assert.equal((1).toFixed(1), "1.0");
+  }
+});
+
 /** Returns a function whose promise resolves once it has been called `count` times. */
 function barrier(count) {
   let open;

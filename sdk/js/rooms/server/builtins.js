@@ -7,7 +7,7 @@ const { getPrototypeOf, hasOwn, keys: keysOf } = Object; // a write may have rep
 let paths = new Map();
 /** @type {Baseline[]} */
 let baselines = [];
-/** The prototypes that a string, number or boolean leads to. They are checked after every function. @type {Baseline[]} */
+/** The prototypes that a string, number or boolean leads to. @type {Baseline[]} */
 let prototypes = [];
 
 /** The intact content of one built-in object. */
@@ -46,6 +46,9 @@ class Baseline {
 
 /** Only the program can supply a function that is not built in. @param {unknown} value */
 const isPolyfill = (value) => typeof value === "function" && !paths.has(value);
+
+/** Reports whether JSON may contain one of the two keys that lead from a primitive to a prototype. @param {string} json */
+export const mayNamePrototype = (json) => /__proto__|constructor|\\u00[4-7]/.test(json);
 
 /** Accepts the built-in objects as the program has set them up. */
 export function recordBuiltins() {
@@ -86,8 +89,12 @@ export class BuiltinWatch {
     queueMicrotask(BuiltinWatch.#settle); // the function may await
   }
 
-  /** Reverts the function's writes to built-in objects, and throws if there were any. */
-  check() {
+  /**
+   * Reverts the function's writes to built-in objects, and throws if there were any.
+   * @param {boolean} isQuick limits the check of a watch that was never armed to new keys in Object.prototype, for hot paths
+   */
+  check(isQuick) {
+    if (isQuick && !this.#path && !keysOf(Object.prototype).length) return;
     const isSettled = BuiltinWatch.#suspect === this;
     BuiltinWatch.#settle();
     if (!isSettled) this.#revert(this.#path ? baselines : prototypes);

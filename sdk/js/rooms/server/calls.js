@@ -4,8 +4,9 @@ import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
 import { checkJSON } from "../shared/json.js";
 import { MAX_CALL, REFUSED } from "../shared/protocol.js";
-import { FunctionError } from "./reporter.js";
+import { mayNamePrototype } from "./builtins.js";
 import { isFirstLife, resumeFirstLife } from "./first-life.js";
+import { FunctionError } from "./reporter.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Outcome, Up } from "../shared/protocol.js" */
@@ -20,8 +21,8 @@ const PAGE = /^[\w-]{1,40}$/;
  * @param {Host} host @param {Session} session @param {Buffer} data
  */
 export function receiveMessage(host, session, data) {
-  const { record } = host, message = decode(data), { life = record.life } = message;
-  if (life === record.life) return handleMessage(host, session, message);
+  const { record } = host, text = data.length <= MAX_CALL ? data.toString() : "", message = decode(text), { life = record.life } = message;
+  if (life === record.life) return handleMessage(host, session, message, !mayNamePrototype(text));
   if (!isFirstLife(life) || !isFirstLife(record.life)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
   return handleResent(host, session, resumeFirstLife(session, message, data.length));
 }
@@ -32,7 +33,7 @@ async function handleResent(host, session, messages) {
 }
 
 /** @param {Host} host @param {Session} session @param {Up} message */
-async function handleMessage(host, session, { page, n, settled, call, input }) {
+async function handleMessage(host, session, { page, n, settled, call, input }, hasSafeInput = false) {
   const { replies } = host.record, { user } = session;
   replies.confirm(user, page, settled);
   if (n === undefined) return;
@@ -41,7 +42,7 @@ async function handleMessage(host, session, { page, n, settled, call, input }) {
   /** @type {Outcome} */
   let outcome = { failed: true };
   try {
-    outcome = await runCall(host, session, call, input);
+    outcome = await runCall(host, session, call, input, hasSafeInput);
   } catch (error) {
     if (error instanceof FunctionError && error.timedOut) outcome.timedOut = true;
     throw error;
@@ -52,26 +53,29 @@ async function handleMessage(host, session, { page, n, settled, call, input }) {
   }
 }
 
-/** @param {Buffer} data @returns {Up} */
-function decode(data) {
+/** @param {string} text @returns {Up} */
+function decode(text) {
   let message;
   try {
-    if (data.length <= MAX_CALL) message = JSON.parse(String(data));
+    message = JSON.parse(text);
   } catch { /* the check below fails */ }
   const { page, n = 0, settled } = message ?? {};
   if (typeof page === "string" && PAGE.test(page) && Number.isSafeInteger(n) && Number.isSafeInteger(settled)) return message;
   throw new CloseError(REFUSED, "invalid-message");
 }
 
-/** @param {Host} host @param {Session} session @param {string} name @param {unknown} input @returns {Promise<Outcome> | Outcome} */
-function runCall(host, { user, name: userName }, name, input) {
+/**
+ * @param {Host} host @param {Session} session @param {string} name @param {unknown} input @param {boolean} hasSafeInput
+ * @returns {Promise<Outcome> | Outcome}
+ */
+function runCall(host, { user, name: userName }, name, input, hasSafeInput) {
   const { instance, record } = host, call = instance.calls.get(name);
   if (!call) return { refused: "unknown-call" };
   // In an existing room, refuse the call of a user who is not online, because that user has not passed `join`.
   if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" };
 
   const action = () => call.schema ? withValid(call.schema, input, (value) => call.run(value)) : call.run(undefined);
-  return host.runIfPresent({ name, action, caller: { user, name: userName }, returns: true });
+  return host.runIfPresent({ name, action, caller: { user, name: userName }, returns: true, hasSafeInput });
 }
 
 /**

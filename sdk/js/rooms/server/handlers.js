@@ -72,10 +72,10 @@ function handlersOfKind(kind, settings) {
     join: ({ data }, session) => data.presence.join(session),
     leave: ({ data }, session) => data.presence.leave(session),
     reconnect: ({ data }, session) => data.presence.noteActivity(session),
-    async message({ data }, session, message) {
+    message({ data }, session, message) {
       data.presence.noteActivity(session);
-      await receiveMessage(data.host, session, message);
-      if (kind.needsCreate) await data.presence.admitWaiting();
+      const handled = receiveMessage(data.host, session, message);
+      return kind.needsCreate ? handled.then(() => data.presence.admitWaiting()) : handled;
     },
     async post({ data }, post, { from }) {
       await receivePost(data.host, post, from);

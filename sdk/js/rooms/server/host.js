@@ -21,6 +21,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {() => unknown} action
  * @property {readonly string[]} [online] replaces the room's list if the function succeeds
  * @property {boolean} [returns] whether the caller gets the result
+ * @property {boolean} [hasSafeInput] whether the input is known to name no prototype, which allows a cheaper check
  * @property {Moment} [moment] what a read-only function sees instead of the current room
  */
 /** A function to run. `create` and the names in WITHOUT_CALLER have rules of their own. @typedef {Invocation & Action} Step */
@@ -144,7 +145,7 @@ export class Host {
   #finish(step, run, end) {
     const { name, returns, access } = step;
     try {
-      run.checkWrites();
+      run.checkWrites(step.hasSafeInput ?? false);
       if ("error" in end) throw end.error;
       const { result } = end;
       if (result instanceof Refusal) return outcomeOf(result);
@@ -168,7 +169,7 @@ export class Host {
         try {
           return action();
         } finally {
-          new BuiltinWatch().check();
+          new BuiltinWatch().check(name === "view");
         }
       } catch (error) {
         throw error instanceof FunctionError || error instanceof CloseError ? error : new FunctionError(this.kind.name, { name }, error);

@@ -189,12 +189,12 @@ export class Run {
     return paths ? new TypeError(`${error.message}; ${paths} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
   }
 
-  /** Throws if the function wrote to a built-in object, or to one that another room was using. */
-  checkWrites() {
+  /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
+  checkWrites(isQuick) {
     try {
       this.#draft?.loans.check(this.hasAwaited);
     } finally {
-      this.builtins.check();
+      this.builtins.check(isQuick);
     }
   }
 

@@ -1,3 +1,5 @@
+/** Reports whether JSON may contain one of the two keys that lead from a primitive to a prototype. @param {string} json */
+export declare const mayNamePrototype: (json: string) => boolean;
 /** Accepts the built-in objects as the program has set them up. */
 export declare function recordBuiltins(): void;
 /** Attributes writes to built-in objects to the function that made them, although the functions of several rooms interleave. */
@@ -5,6 +7,9 @@ export declare class BuiltinWatch {
     #private;
     /** Call it before the function gets a value that leads to built-in objects. @param {() => string} [path] of that value */
     arm(path?: () => string): void;
-    /** Reverts the function's writes to built-in objects, and throws if there were any. */
-    check(): void;
+    /**
+     * Reverts the function's writes to built-in objects, and throws if there were any.
+     * @param {boolean} isQuick limits the check of a watch that was never armed to new keys in Object.prototype, for hot paths
+     */
+    check(isQuick: boolean): void;
 }

@@ -17,6 +17,10 @@ export type Action = {
      */
     returns?: boolean;
     /**
+     * whether the input is known to name no prototype, which allows a cheaper check
+     */
+    hasSafeInput?: boolean;
+    /**
      * what a read-only function sees instead of the current room
      */
     moment?: Moment;

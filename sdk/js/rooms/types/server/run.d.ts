@@ -106,8 +106,8 @@ export declare class Run {
     finishState(): object;
     /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
     explain(error: unknown): unknown;
-    /** Throws if the function wrote to a built-in object, or to one that another room was using. */
-    checkWrites(): void;
+    /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
+    checkWrites(isQuick: boolean): void;
     /** Returns an object's content without other rooms' pending writes. @param {object} object */
     contentOf(object: object): object;
     /** @param {Promise<unknown>} running the function's promise. Its later writes to borrowed objects are undone when it settles */
