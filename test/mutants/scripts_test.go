@@ -42,7 +42,7 @@ var scriptMutants = []mutant{
 	{"a player is expected until the join", "sessions/rejoins.js", "new Set(this.#missing)", "new Set()", "", "presence/.*second_crash"},
 
 	{"a confirmation waits for its commit", "commit/confirmations.js", "commits.after((saved) => {", "((finish) => finish(true))((saved) => {", "", "confirmations/.*follows_the_write"},
-	{"a commit that omits a new room confirms nothing", "commit/confirmations.js", "Boolean(stored.committed.content || room.deletion)", "true", "", "confirmations/a_new_room"},
+	{"a commit that omits a new room confirms nothing", "commit/confirmations.js", "Boolean(stored.committed.content || room.deletion || stored.isDeferred)", "true", "", "confirmations/a_new_room"},
 	{"a confirmation does not wait for saveEvery", "commit/confirmations.js", "commits.hurry();", "", "", "confirmations/.*saveEvery"},
 	{"a check counts all of its posts", "posts/sender.js", "checkSpace(posts.length,", "checkSpace(1,", "", "posting/a_check_counts"},
 
