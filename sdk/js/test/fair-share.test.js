@@ -9,7 +9,7 @@ import { open, startRouter } from "./router.js";
  * Lets each user send `count` messages to a room of their own, each of which blocks the thread for `cost` ms. One more room ticks every
  * 10 ms, unless `ticking` is false. Returns the time until the last message, and the number of ticks in that time.
  */
-async function flood({ users, count, cost, ticking = true, isAsync = false }) {
+async function flood({ users, count, cost, ticking = true, isAsync = false, isShared = false }) {
   let left = users.length * count, ticks = 0;
   const { receive } = startRouter({
     load: (room) => room.id === "2" && room.every(10, () => ticks++),
@@ -23,6 +23,7 @@ async function flood({ users, count, cost, ticking = true, isAsync = false }) {
   const began = Date.now();
   for (const [i, user] of users.entries()) {
     const from = { room: BigInt(10 + i), channel: 10 + i, user: Buffer.from(user) };
+    if (isShared) receive({ ...open, room: from.room, channel: 100 + i });
     receive({ ...open, ...from }, ...Array.from({ length: count }, (_, n) => ({ ...from, type: DATA, seq: n + 1, payload: Buffer.of(1) })));
   }
   await until(() => !left);
@@ -40,6 +41,11 @@ for (const [users, count, cost, share] of [[["eve"], 20, 500, 0.45], [Array(20).
 test("time after an await counts too", async () => {
   const { time, ticks } = await flood({ users: ["eve"], count: 20, cost: 500, isAsync: true });
   assert.ok(10 * ticks >= 0.45 * time, `${ticks} ticks in ${time} ms`);
+});
+
+test("an idle second user in each room does not lift the limit", async () => {
+  const { time, ticks } = await flood({ users: Array(8).fill("eve"), count: 25, cost: 50, isShared: true });
+  assert.ok(10 * ticks >= 0.4 * time, `${ticks} ticks in ${time} ms`);
 });
 
 test("busy users do not keep waiting for each other", async () => {

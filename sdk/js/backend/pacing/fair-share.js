@@ -6,12 +6,19 @@ import { CAUSES } from "../room/stalls.js";
 /** @import { RoomState } from "../room/room.js" */
 /** @import { Stalls } from "../room/stalls.js" */
 
+/** The user who was charged last in a room, and the last cost of each user in debt. @typedef {{ payer: string, costs: Map<string, number> }} Usage */
+
 /** The handler time that a user who has been idle may take without waiting. */
 const BURST_MS = 250;
 /** Limits the wait after one very long handler, which may have been paused in a debugger. */
 const MAX_WAIT_MS = 2000;
 /** How long a room counts as active after a task. */
 const CONTENTION_MS = 1000;
+/**
+ * A wait blocks the whole room. A room with other users therefore waits at most this many times as long as the user's last handler in it
+ * took, so that debt from elsewhere cannot freeze it.
+ */
+const SHARED_ROOM_FACTOR = 32;
 const SWEEP_MS = 10_000;
 
 /**
@@ -24,10 +31,11 @@ export class FairShare {
   /** The spare time at which each user's debt is paid. @type {Map<string, number>} */
   #paidAt = new Map();
   #sweepAt = 0;
-  /** The user who was charged last in each room. @type {WeakMap<RoomState, string>} */
-  #payers = new WeakMap();
-  #payer = "";
-  /** Since when `#payer` is being charged. @type {number | undefined} */
+  /** @type {WeakMap<RoomState, Usage>} */
+  #rooms = new WeakMap();
+  /** The usage of the room that was charged last. @type {Usage} */
+  #last = { payer: "", costs: new Map() };
+  /** Since when that room's payer is being charged. @type {number | undefined} */
   #since;
   #awaitsDrain = false;
   #contendedUntil = -Infinity;
@@ -44,8 +52,8 @@ export class FairShare {
   /** Notes that a room is active, unless a greedy user is what keeps it busy. @param {RoomState} room is about to run a task */
   noteTask(room) {
     this.#settle();
-    const user = this.#payers.get(room) ?? "";
-    if (user === this.#payer) return;
+    const user = this.#rooms.get(room)?.payer ?? "";
+    if (user === this.#last.payer) return;
     const now = this.#spareTime;
     if (this.#debtOf(user, now) < BURST_MS / 2) this.#contendedUntil = now + CONTENTION_MS;
   }
@@ -57,8 +65,10 @@ export class FairShare {
    */
   charge(user, room) {
     this.#settle();
-    this.#payer = accountOf(user, room);
-    this.#payers.set(room, this.#payer);
+    const usage = this.#rooms.get(room) ?? { payer: user, costs: new Map() };
+    this.#rooms.set(room, usage);
+    usage.payer = user;
+    this.#last = usage;
     this.#since = performance.now();
     if (this.#awaitsDrain) return;
     this.#awaitsDrain = true;
@@ -75,20 +85,22 @@ export class FairShare {
 
   #settle() {
     if (this.#since === undefined) return;
-    const cost = performance.now() - this.#since, now = this.#since - this.#charged;
-    const debt = Math.min(this.#debtOf(this.#payer, now), now < this.#contendedUntil ? Infinity : BURST_MS);
+    const { payer, costs } = this.#last, cost = performance.now() - this.#since, now = this.#since - this.#charged;
+    const debt = Math.min(this.#debtOf(payer, now), now < this.#contendedUntil ? Infinity : BURST_MS);
     this.#since = undefined;
     this.#charged += cost;
-    this.#paidAt.set(this.#payer, now + Math.min(debt + cost, BURST_MS + MAX_WAIT_MS));
+    if (debt + cost > BURST_MS) costs.set(payer, cost);
+    else costs.delete(payer);
+    this.#paidAt.set(payer, now + Math.min(debt + cost, BURST_MS + MAX_WAIT_MS));
 
     if (now < this.#sweepAt) return;
     this.#sweepAt = now + SWEEP_MS;
     for (const [other, paidAt] of this.#paidAt) if (paidAt <= now) this.#paidAt.delete(other);
   }
 
-  /** Returns the milliseconds for which a user's next handler must wait. @param {string} user @param {RoomState} room */
-  delayFor(user, room) {
-    const until = Math.min((this.#paidAt.get(accountOf(user, room)) ?? 0) - BURST_MS, this.#contendedUntil);
+  /** Returns the milliseconds for which a user's next handler must wait. @param {string} user */
+  delayFor(user) {
+    const until = Math.min((this.#paidAt.get(user) ?? 0) - BURST_MS, this.#contendedUntil);
     return until > 0 ? Math.max(until - this.#spareTime, 0) : 0;
   }
 
@@ -100,16 +112,9 @@ export class FairShare {
 
   /** @param {string} user @param {RoomState} room */
   async #sleep(user, room) {
-    for (let ms = this.delayFor(user, room); ms && room.runsHandlers; ms = this.delayFor(user, room)) await sleep(Math.ceil(ms));
+    const isShared = room.api.sessions.some((session) => session.user !== user);
+    const deadline = isShared ? performance.now() + SHARED_ROOM_FACTOR * (this.#rooms.get(room)?.costs.get(user) ?? 0) : Infinity;
+    const left = () => Math.min(this.delayFor(user), deadline - performance.now());
+    for (let ms = left(); ms > 0 && room.runsHandlers; ms = left()) await sleep(Math.ceil(ms));
   }
-}
-
-/**
- * A wait blocks the whole room. A room with other users therefore waits only for debt that was run up in it, while all the rooms that a user
- * has alone share one debt.
- * @param {string} user @param {RoomState} room
- */
-function accountOf(user, room) {
-  for (const session of room.sessions.present.keys()) if (session.user !== user) return `${room.api.id}\n${user}`;
-  return user;
 }

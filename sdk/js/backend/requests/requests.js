@@ -233,7 +233,7 @@ export class RoomRequests {
   /** @param {Exchange} exchange @param {Caller} caller */
   async #run(exchange, caller) {
     const room = this.#room, { fairShare } = this.#router, payer = caller.server ? "" : caller.user;
-    if (fairShare.delayFor(payer, room)) await fairShare.wait(payer, room);
+    if (fairShare.delayFor(payer)) await fairShare.wait(payer, room);
     if (room.trace.on) await room.trace.begin("request", { index: exchange.id });
     if (!this.#mayBegin(exchange)) return;
 

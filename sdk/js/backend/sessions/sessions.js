@@ -156,7 +156,7 @@ export class RoomSessions {
   /** @param {Channel} channel @param {boolean} resumed */
   async #join(channel, resumed) {
     const { session } = channel, previous = this.#ended.get(session.key), { naming } = this.#room, { fairShare } = this.#router;
-    if (fairShare.delayFor(payerOf(session), this.#room)) await fairShare.wait(payerOf(session), this.#room);
+    if (fairShare.delayFor(payerOf(session))) await fairShare.wait(payerOf(session), this.#room);
     const refusal = naming.conflicts(session.roomName) ? await naming.resolveConflict(session.roomName) : undefined;
     if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", { sender: session.key });
     if (!this.#isCurrent(channel) || session.joined) return;
@@ -246,7 +246,7 @@ export class RoomSessions {
   async #handleMessage(channel, message, seq) {
     const { session } = channel, { trace, stored } = this.#room, { fairShare } = this.#router;
     if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
-    if (fairShare.delayFor(payerOf(session), this.#room)) await fairShare.wait(payerOf(session), this.#room);
+    if (fairShare.delayFor(payerOf(session))) await fairShare.wait(payerOf(session), this.#room);
 
     const skipped = trace.skips(session.key, seq);
     const announcing = trace.on && !skipped && trace.begin("message", { sender: session.key, index: seq }, session.resumed);

@@ -1,5 +1,9 @@
 import type { RoomState } from "../room/room.js";
 import type { Stalls } from "../room/stalls.js";
+export type Usage = {
+    payer: string;
+    costs: Map<string, number>;
+};
 /**
  * Limits each user to half of the thread while other rooms are active. Time that a user's handlers block the thread is a
  * debt, which is paid off in spare time, when no user's handler runs. Several greedy users thus cannot fill each other's pauses.
@@ -16,8 +20,8 @@ export declare class FairShare {
      * @param {string} user @param {RoomState} room
      */
     charge(user: string, room: RoomState): void;
-    /** Returns the milliseconds for which a user's next handler must wait. @param {string} user @param {RoomState} room */
-    delayFor(user: string, room: RoomState): number;
+    /** Returns the milliseconds for which a user's next handler must wait. @param {string} user */
+    delayFor(user: string): number;
     /** Blocks a room until a user's next handler may run, and the backend has a lease. @param {string} user @param {RoomState} room */
     wait(user: string, room: RoomState): Promise<void>;
 }
