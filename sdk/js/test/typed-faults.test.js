@@ -101,6 +101,8 @@ test("a client's path through a number reaches no prototype, however it is spell
     assert.match(game.failures.pop().message, /Number\.prototype\.toFixed/);
     assert.equal((1).toFixed(1), "1.0");
   }
+  await assert.rejects(game.as("ann").sheet().put(["count", "hasOwnProperty", "call"]), { outcome: "failed" });
+  assert.equal({}.hasOwnProperty.call, Function.prototype.call);
 });
 
 /** Returns a function whose promise resolves once it has been called `count` times. */

@@ -28,7 +28,13 @@ test("a constant that is assigned and then changed stays intact, however the fun
     (room) => Object.assign(room.state, { board: EMPTY }).board,
     (room) => room.state.board ??= EMPTY,
     (room) => room.state.board ??= room.state.list && EMPTY,
-    (room) => (room.state.board ??= {}, { rows: room.state.board.rows ??= EMPTY.rows }),
+    ({ state }) => {
+      state.board = { deck: Array(3000).fill(0) };
+      for (let i = 0; i < 10; i++) state.board.deck.pop();
+      delete state.board.deck;
+      state.board.rows = EMPTY.rows;
+      return state.board;
+    },
   ];
   for (const place of ways) {
     const room = loadAlone(Game), play = (end) => room.run((object) => (place(object).rows[1].push(7), end()));
@@ -57,11 +63,10 @@ test("an added object keeps its identity, and the state compares like plain data
   assert.deepEqual(room.state.list[1], { id: 2, bag: ["key"], x: 1 });
 });
 
-test("an empty object that was read from the state keeps its identity in another field", async () => {
+test("an empty object keeps its identity too", async () => {
   await loadAlone(Game).run(({ state }) => {
-    state.list.push({ bag: [] });
-    state.bag = state.list[1].bag;
-    assert.ok(state.bag === state.list[1].bag);
+    const hand = state.units.hand ??= [];
+    assert.deepEqual([state.units.hand === hand, structuredClone(state.units.hand)], [true, []]);
   });
 });
 
@@ -183,6 +188,7 @@ test("a client's key never changes a built-in object", async () => {
     ({ state }) => void (state.units["constructor"]["values"] = state.units["constructor"]["entries"]),
     ({ state }) => state.units["constructor"]["keys"].life = 1,
     ({ state }) => state.units.orc.life["__proto__"]["toFixed"] = 1,
+    ({ state }) => void Object.assign(state.units["constructor"].prototype, { get: 1, hasOwnProperty: 1 }),
   ]) await assert.rejects(room.run(write), /went to the built-in/);
   assert.deepEqual([describeBuiltins(), (1).life], [before, undefined]);
 

@@ -7,8 +7,8 @@ const { getPrototypeOf, hasOwn, keys: keysOf } = Object; // a write may have rep
 let paths = new Map();
 /** @type {Baseline[]} */
 let baselines = [];
-/** The prototypes that a string, number or boolean leads to. @type {Baseline[]} */
-let prototypes = [];
+/** Matches a key that a string, number or boolean inherits, or an escape that could spell one. */
+const INHERITED = new RegExp(`\\b(${[Object, String, Number].flatMap((type) => Object.getOwnPropertyNames(type.prototype)).join("|")})\\b|\\\\u00[4-7]`);
 
 /** The intact content of one built-in object. */
 class Baseline {
@@ -17,6 +17,7 @@ class Baseline {
     this.object = object;
     this.prototype = getPrototypeOf(object);
     this.descriptors = Object.getOwnPropertyDescriptors(object);
+    for (const descriptor of Object.values(this.descriptors)) Object.setPrototypeOf(descriptor, null); // must not inherit a polluted `get`
     this.keys = keysOf(this.descriptors).filter((key) => this.descriptors[key].writable);
     this.values = this.keys.map((key) => object[key]);
   }
@@ -47,8 +48,8 @@ class Baseline {
 /** Only the program can supply a function that is not built in. @param {unknown} value */
 const isPolyfill = (value) => typeof value === "function" && !paths.has(value);
 
-/** Reports whether JSON may contain one of the two keys that lead from a primitive to a prototype. @param {string} json */
-export const mayNamePrototype = (json) => /__proto__|constructor|\\u00[4-7]/.test(json);
+/** Reports whether JSON may contain a key that leads from a primitive to a built-in object. @param {string} json */
+export const mayNameBuiltin = (json) => INHERITED.test(json);
 
 /** Accepts the built-in objects as the program has set them up. */
 export function recordBuiltins() {
@@ -61,7 +62,6 @@ export function recordBuiltins() {
     }
   }
   baselines = [...paths.keys()].map((object) => new Baseline(object));
-  prototypes = baselines.filter(({ object }) => types.some((type) => type !== Array && type.prototype === object));
 }
 
 /** Attributes writes to built-in objects to the function that made them, although the functions of several rooms interleave. */
@@ -77,7 +77,7 @@ export class BuiltinWatch {
     const suspect = BuiltinWatch.#suspect;
     if (!suspect) return;
     BuiltinWatch.#suspect = undefined;
-    suspect.#revert(baselines);
+    suspect.#revert();
   }
 
   /** Call it before the function gets a value that leads to built-in objects. @param {() => string} [path] of that value */
@@ -97,14 +97,13 @@ export class BuiltinWatch {
     if (isQuick && !this.#path && !keysOf(Object.prototype).length) return;
     const isSettled = BuiltinWatch.#suspect === this;
     BuiltinWatch.#settle();
-    if (!isSettled) this.#revert(this.#path ? baselines : prototypes);
+    if (!isSettled) this.#revert();
     if (this.#error) throw this.#error;
   }
 
-  /** @param {Baseline[]} list */
-  #revert(list) {
+  #revert() {
     let damaged;
-    for (const baseline of list) damaged = baseline.revert() ?? damaged;
+    for (const baseline of baselines) damaged = baseline.revert() ?? damaged;
     if (!damaged) return;
     this.#error ??= new TypeError(`a write through ${this.#path?.() ?? "state"} went to the built-in ${damaged}, and was undone; ` +
       "check keys that clients choose with Object.hasOwn");

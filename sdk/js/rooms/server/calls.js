@@ -4,7 +4,7 @@ import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
 import { checkJSON } from "../shared/json.js";
 import { MAX_CALL, REFUSED } from "../shared/protocol.js";
-import { mayNamePrototype } from "./builtins.js";
+import { mayNameBuiltin } from "./builtins.js";
 import { isFirstLife, resumeFirstLife } from "./first-life.js";
 import { FunctionError } from "./reporter.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
@@ -22,7 +22,7 @@ const PAGE = /^[\w-]{1,40}$/;
  */
 export function receiveMessage(host, session, data) {
   const { record } = host, text = data.length <= MAX_CALL ? data.toString() : "", message = decode(text), { life = record.life } = message;
-  if (life === record.life) return handleMessage(host, session, message, !mayNamePrototype(text));
+  if (life === record.life) return handleMessage(host, session, message, !mayNameBuiltin(text));
   if (!isFirstLife(life) || !isFirstLife(record.life)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
   return handleResent(host, session, resumeFirstLife(session, message, data.length));
 }

@@ -7,9 +7,10 @@ import { Loans } from "./loans.js";
 
 /**
  * A read of a borrowed object scans it for objects that were attached since. To keep loops linear, scans have a budget in values: each
- * object starts with SCAN_BUDGET and FREE_SCANS whole scans, and each read adds SCAN_PER_READ.
+ * object starts with SCAN_BUDGET and FREE_SCANS whole scans, and each read adds SCAN_PER_READ. Beyond the budget, only the fields of an
+ * object with at most MAX_FIELDS are checked.
  */
-const SCAN_BUDGET = 2000, FREE_SCANS = 4, SCAN_PER_READ = 2;
+const SCAN_BUDGET = 2000, FREE_SCANS = 4, SCAN_PER_READ = 2, MAX_FIELDS = 32;
 
 /** Freezes an object or array. It first deletes undefined properties, which would be gone after the next load. @param {any} container */
 function settle(container) {
@@ -36,10 +37,8 @@ export class Draft {
   #root;
   /** The guards by their targets. @type {Map<object, Guard>} */
   #guards = new Map();
-  /** @type {Map<object, { size: number, budget: number }> | undefined} */
+  /** @type {Map<object, { size: number, budget: number, isWide?: boolean }> | undefined} */
   #scans;
-  /** The objects that only `hold` has borrowed. @type {Set<object> | undefined} */
-  #unread;
 
   /** @param {object} before @param {BuiltinWatch} builtins */
   constructor(before, builtins) {
@@ -66,19 +65,14 @@ export class Draft {
     if (isDraft(target) && !guardOf(target)) return this.#guard(target, parent, key);
     if (!isContainer(target)) return target;
 
-    const path = () => parent.pathTo(key), isFirstRead = !this.loans.owns(target) || Boolean(this.#unread?.has(target));
-    this.#unread?.delete(target);
-    const object = this.#borrow(target, path);
-    // The state itself and a field that starts out empty are about to be filled, and a guard sees what goes into them.
-    if (parent === this.#root || isFirstRead && !Array.isArray(parent.target) && isEmpty(object)) return this.#guard(object, parent, key);
+    const path = () => parent.pathTo(key), object = this.#borrow(target, path);
+    if (parent === this.#root) return this.#guard(object, parent, key); // the state itself is always a proxy
     this.builtins.arm(path);
     return object;
   }
 
   /** Borrows an object that the function may write to without reading it back. @param {object} value @param {() => string} path */
   hold(value, path) {
-    this.#unread ??= new Set();
-    if (!this.loans.owns(value)) this.#unread.add(value);
     this.loans.borrow(value, path, true);
     this.builtins.arm(path);
   }
@@ -120,7 +114,11 @@ export class Draft {
     this.#scans ??= new Map();
     const last = this.#scans.get(target);
     if (last) last.budget += SCAN_PER_READ;
-    if (last && last.budget < last.size) return target;
+    if (last && last.budget < last.size) {
+      last.isWide ||= Array.isArray(target) || Object.keys(target).length > MAX_FIELDS;
+      if (!last.isWide) this.loans.borrowNewFields(target, path);
+      return target;
+    }
 
     const { object, size } = this.loans.borrow(target, path, false);
     this.#scans.set(object, { size, budget: last ? last.budget - size : SCAN_BUDGET + FREE_SCANS * size });
@@ -153,6 +151,3 @@ export class Draft {
     return guard.proxy;
   }
 }
-
-/** @param {object} container */
-const isEmpty = (container) => !(Array.isArray(container) ? container : Object.keys(container)).length;

@@ -21,7 +21,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {() => unknown} action
  * @property {readonly string[]} [online] replaces the room's list if the function succeeds
  * @property {boolean} [returns] whether the caller gets the result
- * @property {boolean} [hasSafeInput] whether the input is known to name no prototype, which allows a cheaper check
+ * @property {boolean} [hasSafeInput] whether the input is known to name no built-in, which allows a cheaper check
  * @property {Moment} [moment] what a read-only function sees instead of the current room
  */
 /** A function to run. `create` and the names in WITHOUT_CALLER have rules of their own. @typedef {Invocation & Action} Step */
@@ -145,7 +145,7 @@ export class Host {
   #finish(step, run, end) {
     const { name, returns, access } = step;
     try {
-      run.checkWrites(step.hasSafeInput ?? false);
+      run.checkWrites(Boolean(step.hasSafeInput) && "result" in end); // an exception may come from damage that a quick check missed
       if ("error" in end) throw end.error;
       const { result } = end;
       if (result instanceof Refusal) return outcomeOf(result);
@@ -165,11 +165,14 @@ export class Host {
   /** Runs synchronous game code that has no draft. @template T @param {string} name @param {() => T} action @returns {T} */
   #attempt(name, action) {
     return this.room.track(`${this.kind.name}.${name}`, () => {
+      let isQuick = false;
       try {
         try {
-          return action();
+          const result = action();
+          isQuick = name === "view";
+          return result;
         } finally {
-          new BuiltinWatch().check(name === "view");
+          new BuiltinWatch().check(isQuick);
         }
       } catch (error) {
         throw error instanceof FunctionError || error instanceof CloseError ? error : new FunctionError(this.kind.name, { name }, error);

@@ -69,7 +69,7 @@ export class Loans {
       if (kind === "own draft" || !isContainer(value)) return value;
       /** @type {any} */
       let object = this.#standIns.get(value) ?? value;
-      if (!this.owns(value)) {
+      if (!this.#owns(value)) {
         const isTaken = open.has(value) && (isInStandIn || hasChanges(value));
         if (isTaken && isHeld && !this.isOver) throw conflictError(path());
         object = isTaken || this.isOver || kind === "other draft" ? this.#substitute(value) : this.#take(value, path);
@@ -87,6 +87,13 @@ export class Loans {
       return object;
     };
     return { object: visit(root, false), size };
+  }
+
+  /** Borrows what was attached directly to a borrowed object. @param {object} object @param {() => string} path */
+  borrowNewFields(object, path) {
+    forEachObject(object, (part, key) => {
+      if (!this.#owns(part) && !Object.isFrozen(part)) Reflect.set(object, key, this.borrow(part, path, false).object);
+    });
   }
 
   /** Throws if a shared object was changed, and nobody can tell by which room. @param {boolean} hasAwaited */
@@ -119,7 +126,7 @@ export class Loans {
   }
 
   /** @param {object} object */
-  owns(object) {
+  #owns(object) {
     return this.#standIns.has(object) || !this.isOver && this.#borrowed.has(object);
   }
 

@@ -1,5 +1,5 @@
-/** Reports whether JSON may contain one of the two keys that lead from a primitive to a prototype. @param {string} json */
-export declare const mayNamePrototype: (json: string) => boolean;
+/** Reports whether JSON may contain a key that leads from a primitive to a built-in object. @param {string} json */
+export declare const mayNameBuiltin: (json: string) => boolean;
 /** Accepts the built-in objects as the program has set them up. */
 export declare function recordBuiltins(): void;
 /** Attributes writes to built-in objects to the function that made them, although the functions of several rooms interleave. */

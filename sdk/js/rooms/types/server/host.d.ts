@@ -17,7 +17,7 @@ export type Action = {
      */
     returns?: boolean;
     /**
-     * whether the input is known to name no prototype, which allows a cheaper check
+     * whether the input is known to name no built-in, which allows a cheaper check
      */
     hasSafeInput?: boolean;
     /**

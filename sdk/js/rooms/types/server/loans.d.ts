@@ -27,12 +27,12 @@ export declare class Loans {
         object: any;
         size: number;
     };
+    /** Borrows what was attached directly to a borrowed object. @param {object} object @param {() => string} path */
+    borrowNewFields(object: object, path: () => string): void;
     /** Throws if a shared object was changed, and nobody can tell by which room. @param {boolean} hasAwaited */
     check(hasAwaited: boolean): void;
     /** Restores the borrowed objects. Code that outlives its function gets only stand-ins from now on. */
     end(): void;
     /** Undoes the writes of a function that kept running after `end`, except to objects that another function has borrowed since. */
     restoreAgain(): void;
-    /** @param {object} object */
-    owns(object: object): boolean;
 }
