@@ -60,7 +60,7 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/no
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
 	GOGC=400 GOMEMLIMIT=6GiB $(STATICCHECK) -tags e2e,nightly ./...
-	shellcheck -x test/*.sh test/formats/*.sh examples/unity/run.sh cmd/trunkline/starter/templates/shared/deploy/*.sh
+	shellcheck -x test/*.sh test/formats/*.sh examples/unity/run.sh cmd/trunkline/starter/templates/shared/deploy/*.sh cmd/trunkline/deploy/scripts/*.sh
 	pyflakes3 test/real/*.py
 	npm run --silent --prefix $(JS) lint
 	npm run --silent --prefix $(JS) check

@@ -37,7 +37,7 @@ var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"edge/owner", `^\./edge/(bridge|link)`, "the owner treats the sessions of all nodes alike"},
 	{"edge/room edge/owner edge/bridge", `hathora`, "legacy backends stay behind owner.Protocol"},
 	{"admin auth console dns", `^\./(cluster|edge|placement|server)`, "package server supplies the state of the node"},
-	{"cmd/trunkline-bench cmd/trunkline/drill cmd/trunkline/rollout cmd/trunkline/storecopy", `^\./(cluster|edge|placement|server)`, "they see a cluster from outside, as users do"},
+	{"cmd/trunkline-bench cmd/trunkline/deploy cmd/trunkline/drill cmd/trunkline/rollout cmd/trunkline/storecopy", `^\./(cluster|edge|placement|server)`, "they see a cluster from outside, as users do"},
 }
 
 // Maximum lengths of a file and a function, in lines.

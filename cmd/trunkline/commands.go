@@ -7,6 +7,9 @@ type commands struct {
 	Serve serveCommand `cmd:"" help:"Run a node."`
 	Agent agentCommand `cmd:"" help:"Connect an existing WebSocket or HTTP server to a node as a backend, or start one for each room."`
 
+	Deploy   deployCommand   `cmd:"" help:"Put a game on the hosts in its deploy.yaml, over SSH."`
+	Rollback rollbackCommand `cmd:"" help:"Return a deployed game to its previous release."`
+
 	Keygen keygenCommand `cmd:"" help:"Generate a cluster key file."`
 
 	Status   statusCommand   `cmd:"" help:"Show the status of a node and its cluster." group:"A running node:"`

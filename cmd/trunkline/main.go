@@ -63,9 +63,7 @@ func main() {
 	}))
 }
 
-// installSignalHandlers routes SIGINT, SIGTERM and SIGHUP to the channel signals for the commands dev, connect, agent, demo, drill and
-// rollout, but leaves an ignored SIGHUP ignored. The last three also ignore SIGPIPE. The command serve gets SIGINT and SIGTERM on signals,
-// and SIGHUP on hangups. Other commands keep the default handling.
+// installSignalHandlers routes the stop signals to the commands that clean up. Other commands keep the default handling.
 func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
@@ -73,7 +71,7 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	case "demo", "drill", "rollout":
 		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the command before it has cleaned up
 		fallthrough
-	case "dev", "connect", "agent":
+	case "dev", "connect", "agent", "deploy", "rollback":
 		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			signal.Notify(signals, syscall.SIGHUP)
 		}

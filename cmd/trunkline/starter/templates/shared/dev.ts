@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { type Plugin, build, createServer } from "vite";
+import { findProgram, missingProgram } from "./deploy/program.ts";
 
 const flag = { type: "boolean" } as const;
 const text = { type: "string" } as const;
@@ -36,13 +37,6 @@ for (const address of vite.resolvedUrls?.network ?? []) console.log(`Other devic
 
 await keepBackendRunning();
 
-/** Returns the path of the program `trunkline`: the variable TRUNKLINE, or else the npm package's, the project's copy or that in PATH. */
-async function findProgram(): Promise<string> {
-  const launcher = await import("@trunkline/cli" as string).catch(() => undefined);
-  const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`;
-  return process.env.TRUNKLINE || launcher?.binaryPath() || (existsSync(copy) ? copy : "trunkline");
-}
-
 function startNode(program: string) {
   const flags = ["--data-dir", ".trunkline/node", "--ports-file", portsFile, "--drain", "0s", "--log-level", "warn"];
   for (const [name, value] of Object.entries(network)) flags.push(`--${name}=${value}`);
@@ -50,7 +44,7 @@ function startNode(program: string) {
   const child = spawn(program, ["dev", ...flags], { stdio: ["ignore", "ignore", "inherit"] });
   child.on("exit", (code) => process.exit(code ?? 1));
   child.on("error", ({ message }) => {
-    console.error(`${message}: install Trunkline (https://github.com/trunkline-edge/trunkline), and add it to PATH or set TRUNKLINE to it`);
+    console.error(`${message}: ${missingProgram}`);
     process.exit(1);
   });
   return child;

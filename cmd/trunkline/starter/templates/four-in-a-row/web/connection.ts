@@ -1,10 +1,12 @@
+import { auto } from "@trunkline/client/auto";
 import { CallError, connect, isRefusal } from "@trunkline/rooms/client";
 import { VERSION } from "../server/game.ts";
 import type { rooms } from "../server/rooms.ts";
 import { settings } from "./settings.ts";
 
 export const game = await connect<typeof rooms>({
-  ...settings,
+  app: settings.app,
+  nodes: auto(settings.nodes as string), // the nearest node of the cluster
   version: VERSION,
   remember: import.meta.env.DEV ? "tab" : true, // while you develop, each window is another player
 });

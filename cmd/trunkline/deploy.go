@@ -1,0 +1,65 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/deploy"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+// releaseFlags are common to the commands deploy and rollback.
+type releaseFlags struct {
+	File     string          `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+	Force    bool            `help:"Whether to stop the old backends without a rollout."`
+	Watch    server.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"TIME" default:"10s" zero:"invalid"`
+	Timeout  server.Duration `help:"Maximum time that a room may take to load and save." placeholder:"TIME" default:"2m" zero:"invalid"`
+	Tolerate int             `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
+	Rate     int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
+}
+
+func (f *releaseFlags) run(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {
+	limits := rolloutCommand{Backends: []string{""}, Watch: f.Watch, Timeout: f.Timeout, Tolerate: f.Tolerate, Rate: f.Rate}
+	if err := limits.check(); err != nil {
+		return err
+	}
+	ctx, cancel := w.signalContext(ctx)
+	defer cancel()
+
+	cfg.File, cfg.Force, cfg.BuildOutput = f.File, f.Force, w.stderr
+	cfg.RolloutFlags = []string{"--watch", f.Watch.String(), "--timeout", f.Timeout.String(), "--tolerate", fmt.Sprint(f.Tolerate), "--rate", fmt.Sprint(f.Rate)}
+	cfg.Progress = func(line string) { _, _ = fmt.Fprintln(w.stdout, escapeControls(line)) }
+	return run(ctx, cfg)
+}
+
+type deployCommand struct {
+	releaseFlags
+	Package      string `help:"Trunkline's Debian package, or a clone to build it from. Default: the clone that created the project." placeholder:"PATH"`
+	Upgrade      bool   `help:"Whether to install the package on hosts that already have Trunkline, and restart their nodes one at a time."`
+	SkipDNSCheck bool   `help:"Whether to order certificates even if the DNS records do not point to the hosts." name:"skip-dns-check"`
+	MoveStore    bool   `help:"Whether to move the saved rooms if the store's location has changed." xor:"store"`
+	SwitchStore  bool   `help:"Whether to accept a new location of the store, which already has the saved rooms." xor:"store"`
+}
+
+func (*deployCommand) Help() string {
+	return `Run it as 'npm run deploy', and again after any change or interruption. The store is the database in DATABASE_URL,
+or else PostgreSQL on the first host. The backends get the variables in deploy.env.`
+}
+
+func (c *deployCommand) Run(ctx context.Context, w *cli) error {
+	cfg := deploy.Config{DatabaseURL: os.Getenv("DATABASE_URL"), Package: c.Package, Upgrade: c.Upgrade, SkipDNSCheck: c.SkipDNSCheck}
+	switch {
+	case c.MoveStore:
+		cfg.StoreChange = deploy.MoveStore
+	case c.SwitchStore:
+		cfg.StoreChange = deploy.SwitchStore
+	}
+	return c.run(ctx, w, cfg, deploy.Run)
+}
+
+type rollbackCommand struct{ releaseFlags }
+
+func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {
+	return c.run(ctx, w, deploy.Config{}, deploy.Rollback)
+}

@@ -1,0 +1,80 @@
+package deploy
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+)
+
+// build is a built game.
+type build struct {
+	archive []byte // the directories server and web, as a .tgz
+	digest  string // equal for equal files
+}
+
+// buildGame runs the project's build script. With a zone, the web client connects there instead of to its own origin.
+func buildGame(ctx context.Context, project, zone string, output io.Writer) (build, error) {
+	cmd := exec.CommandContext(ctx, "npm", "run", "build")
+	cmd.Dir, cmd.Env = project, os.Environ()
+	if zone != "" {
+		cmd.Env = append(cmd.Env, "VITE_NODE_URL=https://"+zone)
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		_, _ = output.Write(out)
+		return build{}, fmt.Errorf("npm run build: %w", err)
+	}
+	return pack(filepath.Join(project, "dist"))
+}
+
+func pack(dist string) (build, error) {
+	for _, name := range []string{"server/main.js", "web/index.html"} {
+		if _, err := os.Stat(filepath.Join(dist, name)); err != nil {
+			return build{}, fmt.Errorf("'npm run build' must write dist/%s", name)
+		}
+	}
+
+	var archive bytes.Buffer
+	digest, compressed := sha256.New(), gzip.NewWriter(&archive)
+	w := tar.NewWriter(io.MultiWriter(digest, compressed))
+	if err := errors.Join(addTree(w, dist, "server"), addTree(w, dist, "web"), w.Close(), compressed.Close()); err != nil {
+		return build{}, fmt.Errorf("pack the build: %w", err)
+	}
+	return build{archive.Bytes(), fmt.Sprintf("%x", digest.Sum(nil))}, nil
+}
+
+// addTree differs from tar's AddFS in that it follows links, which would dangle on a host, and omits times and owners.
+func addTree(w *tar.Writer, root, name string) error {
+	file := filepath.Join(root, name)
+	info, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
+	if info.IsDir() {
+		entries, err := os.ReadDir(file)
+		for _, entry := range entries {
+			if err == nil {
+				err = addTree(w, root, path.Join(name, entry.Name()))
+			}
+		}
+		return err
+	}
+
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(data)), Mode: int64(0o644 | info.Mode()&0o100)}); err != nil {
+		return err
+	}
+	_, err = w.Write(data)
+	return err
+}

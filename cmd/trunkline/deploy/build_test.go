@@ -1,0 +1,43 @@
+package deploy
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestDigestDependsOnlyOnTheContent(t *testing.T) {
+	digest := func(backend string, isLink bool) string {
+		dist := t.TempDir()
+		main, page := filepath.Join(dist, "server", "main.js"), filepath.Join(dist, "web", "index.html")
+		err := errors.Join(os.Mkdir(filepath.Dir(main), 0o700), os.Mkdir(filepath.Dir(page), 0o700), os.WriteFile(page, nil, 0o600))
+		if isLink {
+			err = errors.Join(err, os.Symlink(saved(t, backend), main), os.Chtimes(page, time.Unix(1, 0), time.Unix(1, 0)))
+		} else {
+			err = errors.Join(err, os.WriteFile(main, []byte(backend), 0o644))
+		}
+		b, packErr := pack(dist)
+		if err := errors.Join(err, packErr); err != nil {
+			t.Fatal(err)
+		}
+		return b.digest
+	}
+	if first := digest("a", false); first != digest("a", true) || first == digest("b", false) {
+		t.Error("equal files have different digests, or different files the same")
+	}
+	if _, err := pack(t.TempDir()); err == nil || !strings.Contains(err.Error(), "dist/server/main.js") {
+		t.Errorf("an empty build gives %v", err)
+	}
+}
+
+func TestReleaseSortsLastAlthoughTheClockIsBehind(t *testing.T) {
+	r := newReleases(fleetOf(hostAt("192.0.2.1", "", release{name: "20270101-115959"})), Config{})
+	for hour, want := range map[int]string{11: "20270101-120000", 13: "20270101-130000"} {
+		if got := r.nextName(time.Date(2027, 1, 1, hour, 0, 0, 0, time.UTC)); got != want {
+			t.Errorf("at %d:00, got %s, want %s", hour, got, want)
+		}
+	}
+}

@@ -1,0 +1,172 @@
+// Package deploy puts a game on the hosts in its deploy.yaml, over SSH. docs/internals/design/deploy.md explains the rules.
+//
+// A deploy keeps no state of its own. It inspects the hosts, checks everything, and then does the steps that are missing, so running it
+// again resumes it.
+//
+//	deploy.go      the steps, in order
+//	file.go        deploy.yaml
+//	variables.go   deploy.env, and the hosts' /etc/game.env
+//	shell.go       the SSH session that runs the functions in scripts
+//	host.go        one host, and what it reports
+//	fleet.go       all hosts, and the checks that compare them
+//	network.go     the DNS records and ports that the game needs
+//	names.go       the check of those records
+//	packages.go    Trunkline's Debian package
+//	settings.go    a node's configuration file
+//	nodes.go       starting, joining and restarting nodes
+//	database.go    the store's location, and the default database
+//	environment.go the app, the store and the variables that backends need
+//	build.go       the game's build
+//	releases.go    rolling out and publishing a release
+//
+// [Run] and [Rollback] own the package's goroutines, which end when they return.
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"sync"
+)
+
+// Config describes one deploy or rollback.
+type Config struct {
+	File        string // the path of deploy.yaml, which is in the project's directory
+	DatabaseURL string // from the environment; it takes precedence over deploy.env
+	Package     string // a Debian package, or a clone to build it from
+
+	Upgrade      bool // install the package even on hosts that have Trunkline
+	SkipDNSCheck bool
+	StoreChange  StoreChange
+	Force        bool     // stop the old backends without a rollout
+	RolloutFlags []string // for 'trunkline rollout'
+
+	// Progress gets one line at a time, which may contain text from a host.
+	Progress func(line string)
+	// BuildOutput gets the output of npm and go.
+	BuildOutput io.Writer
+}
+
+// progress prints a formatted line. It is safe for concurrent use.
+type progress func(format string, args ...any)
+
+func (c Config) progress() progress {
+	var mu sync.Mutex
+	return func(format string, args ...any) {
+		mu.Lock()
+		defer mu.Unlock()
+		c.Progress(fmt.Sprintf(format, args...))
+	}
+}
+
+// Run sets up the hosts that need it, builds the game, and releases it on all of them.
+func Run(ctx context.Context, cfg Config) error {
+	f, err := readFile(cfg.File)
+	if err != nil {
+		return err
+	}
+	env, err := readEnvironment(cfg)
+	if err != nil {
+		return err
+	}
+	return withFleet(ctx, cfg, f, func(ctx context.Context, hosts *fleet) error {
+		d := deployment{Config: cfg, fleet: hosts, env: env, nodes: newNodes(hosts, cfg.Upgrade), releases: newReleases(hosts, cfg)}
+		if err := d.check(ctx); err != nil {
+			return fmt.Errorf("%w\nNothing was changed", err)
+		}
+		return d.apply(ctx)
+	})
+}
+
+// Rollback returns all hosts to the previous release. After an interrupted deploy, it returns them to the last published one.
+func Rollback(ctx context.Context, cfg Config) error {
+	f, err := readFile(cfg.File)
+	if err != nil {
+		return err
+	}
+	return withFleet(ctx, cfg, f, func(_ context.Context, hosts *fleet) error {
+		return newReleases(hosts.deployed(), cfg).rollBack()
+	})
+}
+
+// withFleet runs work while it holds the locks of all hosts.
+func withFleet(ctx context.Context, cfg Config, f *file, work func(context.Context, *fleet) error) error {
+	sessions, cancel := context.WithCancel(ctx)
+	defer cancel()
+	hosts := &fleet{file: f, say: cfg.progress()}
+	defer hosts.close()
+
+	err := hosts.connect(sessions)
+	if err != nil {
+		err = fmt.Errorf("%w\nNothing was changed", err)
+	} else {
+		err = work(sessions, hosts)
+	}
+
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return errors.New("interrupted; run the same command again to resume")
+	case errors.Is(err, errDisconnected):
+		return fmt.Errorf("%w\nRun the same command again when the host is reachable, or remove its line to go on without it", err)
+	}
+	return err
+}
+
+// deployment holds the parts of one Run.
+type deployment struct {
+	Config
+	fleet    *fleet
+	env      *environment
+	nodes    *nodes
+	releases *releases
+	build    build // set by check
+}
+
+// check does everything that can fail without changing a host. That includes the builds.
+func (d *deployment) check(ctx context.Context) (err error) {
+	if err := errors.Join(d.nodes.check(), d.env.check(d.fleet, d.StoreChange)); err != nil {
+		return err
+	}
+
+	needs := network{fleet: d.fleet, hasOwnDatabase: d.env.usesOwnDatabase()}
+	needs.print()
+	if err := needs.checkPorts(); err != nil {
+		return err
+	}
+	if !d.SkipDNSCheck {
+		if err := needs.checkRecords(ctx, systemDNS{}); err != nil {
+			return err
+		}
+	}
+
+	dir := filepath.Dir(d.File)
+	d.fleet.say("Building the game")
+	if d.build, err = buildGame(ctx, dir, d.fleet.file.zone, d.BuildOutput); err != nil {
+		return err
+	}
+	return packageSource{path: d.Package, project: dir, output: d.BuildOutput}.upload(ctx, d.fleet, d.nodes.needsPackage)
+}
+
+func (d *deployment) apply(ctx context.Context) error {
+	if err := d.nodes.install(); err != nil {
+		return err
+	}
+	// A new node serves the web client as soon as it starts.
+	if err := d.releases.catchUp(); err != nil {
+		return err
+	}
+	if err := d.nodes.converge(ctx); err != nil {
+		return err
+	}
+	wanted, err := d.env.provide(d.fleet, d.StoreChange)
+	if err != nil {
+		return err
+	}
+	if err := d.releases.release(d.build, wanted); err != nil {
+		return err
+	}
+	d.fleet.say("Play at https://%s", d.fleet.file.domain)
+	return nil
+}

@@ -1,0 +1,239 @@
+package deploy
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// StoreChange says what a deploy may do if the file and DATABASE_URL name another store than the one that the hosts use.
+type StoreChange int
+
+const (
+	KeepStore   StoreChange = iota // stop
+	MoveStore                      // move the rooms, while the backends are stopped
+	SwitchStore                    // use the new location, which already has the rooms
+)
+
+const (
+	variablesFile = "deploy.env"
+	minSecret     = 22 // as for 'trunkline apps create'
+)
+
+// appID is that of 'trunkline dev', which a web client uses by default. On the hosts, the app has another secret.
+var appID = wire.AppIDOf("dev-secret").String()
+
+// environment provides what the backends need: the app, the store, and their variables.
+type environment struct {
+	variables variables     // the user's, and from check on the app's secret
+	database  *database     // nil until check, unless the user has one
+	former    storeLocation // with a nil host unless the store's location changes
+}
+
+func readEnvironment(cfg Config) (*environment, error) {
+	project := filepath.Dir(cfg.File)
+	v, err := readVariables(filepath.Join(project, variablesFile))
+	if err != nil {
+		return nil, err
+	}
+	if secret := v["APP_SECRET"]; secret != "" && len(secret) < minSecret || strings.HasPrefix(secret, "$") {
+		return nil, fmt.Errorf("%s: APP_SECRET needs at least %d random characters; remove it to have one generated", variablesFile, minSecret)
+	}
+
+	e := &environment{variables: v}
+	if text := cmp.Or(usertext.Trim(cfg.DatabaseURL), v["DATABASE_URL"]); text != "" {
+		e.database, err = userDatabase(text, project)
+	}
+	return e, err
+}
+
+func (e *environment) usesOwnDatabase() bool { return e.database.server != nil }
+
+func (e *environment) check(f *fleet, change StoreChange) error {
+	if e.database == nil {
+		e.database = ownDatabase(f.hosts[0])
+	} else if len(f.hosts) > 1 && isLoopback(e.database.url.Hostname()) {
+		return errors.New("DATABASE_URL names localhost, but all hosts must share one database; correct it, or unset it")
+	}
+	if err := e.checkStore(f, change); err != nil {
+		return err
+	}
+	if !e.usesOwnDatabase() {
+		if err := f.each(e.database.checkReachable); err != nil {
+			return fmt.Errorf("check DATABASE_URL: %w", err)
+		}
+	}
+	return e.findSecret(f)
+}
+
+func (e *environment) checkStore(f *fleet, change StoreChange) error {
+	wanted := storeLocation{f.hosts[0], e.database.url}
+	for _, h := range f.hosts {
+		recorded, found, err := recordedStore(h)
+		if err != nil {
+			return err
+		}
+		if found && recorded.String() != wanted.String() && (e.former.host == nil || h.serial > e.former.host.serial) {
+			e.former = recorded
+		}
+	}
+
+	if e.former.host != nil && change == KeepStore {
+		return fmt.Errorf(`the saved rooms are in %s, but this deploy would use %s.
+The store is at DATABASE_URL, or else on the first host. If you changed either by accident, change it back.
+To move the rooms, which pauses the game, run:
+  npm run deploy -- --move-store
+If the new location already has them, run:
+  npm run deploy -- --switch-store`, e.former, wanted)
+	}
+	f.say("The store is %s", wanted)
+	if e.usesOwnDatabase() && len(f.hosts) > 1 {
+		f.say("  It is a single point of failure: https://github.com/trunkline-edge/trunkline/blob/main/docs/operations/standby.md")
+	}
+	return nil
+}
+
+func (e *environment) findSecret(f *fleet) error {
+	if f.reference != nil {
+		e.variables["APP_SECRET"] = cmp.Or(e.variables["APP_SECRET"], f.reference.env.get("APP_SECRET"))
+	}
+	if e.variables["APP_SECRET"] != "" {
+		return nil
+	}
+
+	e.variables["APP_SECRET"] = rand.Text()
+	running := f.first(func(h *host) bool { return h.status.Ready })
+	if running == nil {
+		return nil
+	}
+	exists, err := hasApp(running)
+	if err == nil && exists {
+		err = fmt.Errorf("the cluster already has the app %.12s, and no host has its secret; if it is this game, set APP_SECRET in %s. "+
+			"'trunkline apps secret add %.12[1]s' on a host prints a new one", appID, variablesFile)
+	}
+	return err
+}
+
+func hasApp(h *host) (bool, error) {
+	var list admin.AppList
+	err := h.query(&list, "apps", "list")
+	return slices.ContainsFunc(list.Apps, func(app admin.App) bool { return app.ID == appID && app.Listed }), err
+}
+
+// provide sets up the store and the app. It returns the variables that each host's next release needs.
+func (e *environment) provide(f *fleet, change StoreChange) (map[*host]envFile, error) {
+	if err := e.provideStore(f, change); err != nil {
+		return nil, err
+	}
+
+	var shared envFile
+	if f.reference != nil {
+		shared = f.reference.env
+	}
+	wanted := map[*host]envFile{}
+	for _, h := range f.hosts {
+		v := maps.Clone(e.variables)
+		v["APP_ID"], v["DATABASE_URL"], v["NODE_URL"] = appID, e.database.urlFor(h).String(), tunnelAddress(h, f.file)
+		wanted[h] = shared.with(v)
+	}
+
+	// The secret is saved before the app is created, so that an interruption cannot lose it.
+	unused := f.where(func(h *host) bool { return h.env == "" || len(h.releases) == 0 })
+	if err := unused.each(func(h *host) error { return h.writeEnv(wanted[h]) }); err != nil {
+		return nil, err
+	}
+	exists, err := hasApp(f.hosts[0])
+	if err == nil && !exists {
+		f.say("Creating the app")
+		err = f.hosts[0].call("create_app", appID, e.variables["APP_SECRET"])
+	}
+	return wanted, err
+}
+
+func (h *host) writeEnv(env envFile) error {
+	h.env = env
+	return h.call("write_file", "/etc/game.env", "600", string(env))
+}
+
+// tunnelAddress returns the node's address for a host's backends, or "" for the default of their unit, which is on loopback.
+func tunnelAddress(h *host, f *file) string {
+	var port string
+	for _, text := range h.status.Addresses["tunnel"] {
+		address, _ := netip.ParseAddrPort(text)
+		port = fmt.Sprint(address.Port())
+		switch {
+		case !address.Addr().IsLoopback() && !address.Addr().IsUnspecified():
+		case port == "7147":
+			return ""
+		default:
+			return net.JoinHostPort("localhost", port)
+		}
+	}
+	if port == "" {
+		return ""
+	}
+	if zone := h.config.text("dns-zone"); zone != "" {
+		return net.JoinHostPort(h.nodeID+"."+strings.TrimSuffix(zone, "."), port)
+	}
+	return net.JoinHostPort(f.domain, port)
+}
+
+func (e *environment) provideStore(f *fleet, change StoreChange) error {
+	if e.usesOwnDatabase() {
+		if err := e.database.setUp(f); err != nil {
+			return err
+		}
+	}
+	if e.database.certificate != "" {
+		err := f.each(func(h *host) error {
+			return h.call("write_file", e.database.certificatePath(), "644", e.database.certificate)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if e.former.host != nil && change == MoveStore {
+		return e.moveStore(f)
+	}
+	return nil
+}
+
+// moveStore copies the rooms while the game runs, and then stops the backends for the last changes. The two stores keep the move's progress,
+// so it can be repeated until every host has the new URL.
+func (e *environment) moveStore(f *fleet) error {
+	mover := e.former.host
+	from, fromPrefix, fromPassword := e.former.forCopy()
+	to, toPrefix, toPassword := storeLocation{mover, e.database.urlFor(mover)}.forCopy()
+	copyStore := []string{"copy_store", fromPassword + toPassword, "--store", from, "--prefix", fromPrefix, "--to", to, "--to-prefix", toPrefix}
+
+	f.say("Copying the saved rooms")
+	if err := mover.call(copyStore...); err != nil && !strings.Contains(err.Error(), "the source has moved") {
+		return err
+	}
+
+	f.say("Stopping the backends to finish the move")
+	if err := f.each(func(h *host) error { return h.call("systemctl", "stop", "game@*") }); err != nil {
+		return err
+	}
+	if err := mover.call(append(copyStore, "--move")...); err != nil {
+		_ = f.each(func(h *host) error { return h.call("resume_backends") }) // they can start unless the source is closed
+		return fmt.Errorf("%w\nRun the same command again to finish the move", err)
+	}
+	return f.where(func(h *host) bool { return h.env != "" }).each(func(h *host) error {
+		if err := h.writeEnv(h.env.with(variables{"DATABASE_URL": e.database.urlFor(h).String()})); err != nil {
+			return err
+		}
+		return h.call("resume_backends")
+	})
+}

@@ -1,0 +1,83 @@
+package deploy
+
+import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func hostAt(address string, env envFile, releases ...release) *host {
+	at := netip.MustParseAddr(address)
+	return &host{hostLine: hostLine{name: address, address: at, region: "fra"}, local: at, env: env, releases: releases}
+}
+
+func fleetOf(hosts ...*host) *fleet {
+	return &fleet{file: &file{domain: "game.example.com", email: "you@example.com"}, hosts: hosts, say: func(string, ...any) {}}
+}
+
+func TestStoreChangesOnlyOnRequest(t *testing.T) {
+	live := release{name: "20270101-000000"}
+	own := hostAt("192.0.2.1", "DATABASE_URL=postgres://game:hunter2@127.0.0.1:7432/game?sslmode=verify-full", live)
+	second := hostAt("192.0.2.2", "DATABASE_URL=postgres://game:hunter2@192.0.2.1:7432/game", live)
+	hosted := hostAt("192.0.2.1", "DATABASE_URL=postgres://ann:hunter2@db.example.com/rooms", live)
+	fresh := hostAt("192.0.2.3", "")
+	for name, c := range map[string]struct {
+		hosts   []*host
+		url     string
+		changes bool
+	}{
+		"growth":                    {hosts: []*host{own, second, fresh}},
+		"reordered":                 {hosts: []*host{second, own}, changes: true},
+		"new first host":            {hosts: []*host{fresh, own}, changes: true},
+		"database's host unlisted":  {hosts: []*host{second}, changes: true},
+		"URL added":                 {hosts: []*host{own}, url: "postgres://db.example.com/rooms", changes: true},
+		"URL forgotten":             {hosts: []*host{hosted}, changes: true},
+		"another database":          {hosts: []*host{hosted}, url: "postgres://db.example.com/other", changes: true},
+		"new password and spelling": {hosts: []*host{fresh, hosted}, url: "postgresql://bob:new@DB.example.com:5432/rooms?sslmode=require"},
+		"typo before any release":   {hosts: []*host{hostAt("192.0.2.1", hosted.env)}, url: "postgres://db.example.com/other"},
+		"directory of setup.sh":     {hosts: []*host{hostAt("192.0.2.1", "APP_SECRET=hunter2", live)}, changes: true},
+	} {
+		e := &environment{database: ownDatabase(c.hosts[0])}
+		if c.url != "" {
+			e.database, _ = userDatabase(c.url, "")
+		}
+		err := e.checkStore(fleetOf(c.hosts...), KeepStore)
+		if (err != nil) != c.changes || c.changes && (!strings.Contains(err.Error(), "--move-store") || strings.Contains(err.Error(), "hunter2")) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestPasswordThatIsNotEscapedIsRejectedUnseen(t *testing.T) {
+	for _, url := range []string{
+		"postgres://ann:hunter/2@db/game", "postgres://ann:12/hunter@db/game", "postgres://ann:12#hunter@db/game", "postgres://ann:12?hunter@db/game",
+		"postgres://ann:hunter%@db/game", "mysql://ann:hunter@db/game", "host=db password=hunter",
+	} {
+		if _, err := userDatabase(url, ""); err != errDatabaseURL {
+			t.Errorf("%s: got %v", url, err)
+		}
+	}
+}
+
+func TestCopyGetsNoPasswordInItsArguments(t *testing.T) {
+	project := t.TempDir()
+	if err := os.WriteFile(filepath.Join(project, "ca.pem"), []byte("certificate\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, url := range []string{"postgres://ann:a:b%5C@db/game?sslrootcert=ca.pem", "postgres://ann@db/game?password=a:b%5C&sslrootcert=ca.pem"} {
+		d, err := userDatabase(url, project)
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := hostAt("192.0.2.1", "")
+		address, _, passwords := storeLocation{h, d.urlFor(h)}.forCopy()
+		if want := "postgres://ann@db/game?sslrootcert=" + strings.ReplaceAll(d.certificatePath(), "/", "%2F"); address != want {
+			t.Errorf("got %s, want %s", address, want)
+		}
+		if passwords != `db:5432:*:ann:a\:b\\`+"\n" {
+			t.Errorf("the password file has %q", passwords)
+		}
+	}
+}

@@ -1,0 +1,275 @@
+package deploy
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
+)
+
+const releaseNameLayout = "20060102-150405"
+
+// releases makes one release live on all hosts. A release is live once a host has published it, which happens only after its rollout.
+type releases struct {
+	*fleet
+	force        bool
+	rolloutFlags []string
+	source       *host // has the live release; nil before the first
+	live         string
+	serial       int
+}
+
+func newReleases(f *fleet, cfg Config) *releases {
+	r := &releases{fleet: f, force: cfg.Force, rolloutFlags: cfg.RolloutFlags}
+	if h := f.reference; h != nil && h.live != "" {
+		r.source, r.live, r.serial = h, h.live, h.serial
+	}
+	return r
+}
+
+func (r *releases) lagging() *fleet {
+	return r.where(func(h *host) bool { return r.source != nil && (h.live != r.live || h.serial != r.serial) })
+}
+
+// catchUp publishes the live release on the hosts that are new or have missed it. They also get the earlier releases, for a rollback.
+func (r *releases) catchUp() error {
+	return r.lagging().each(func(h *host) error {
+		r.say("%s: catching up with release %s", h, r.live)
+		var running []string
+		for _, kept := range r.source.releases {
+			if kept.isRunning {
+				running = append(running, kept.name)
+			}
+			if _, found := h.find(kept.name); found || kept.isPending {
+				continue
+			}
+			encoded, err := r.source.run("export_release", kept.name)
+			if err != nil {
+				return r.source.wrap(err)
+			}
+			archive, _ := base64.StdEncoding.DecodeString(encoded) // tar rejects a corrupt archive
+			if err := h.install(kept.name, build{archive, kept.digest}, ""); err != nil {
+				return err
+			}
+		}
+
+		if err := h.call(append([]string{"publish", r.live, strconv.Itoa(r.serial)}, running...)...); err != nil {
+			return err
+		}
+		return h.inspect()
+	})
+}
+
+func (h *host) install(name string, b build, state string) error {
+	if err := h.upload("release.tgz", b.archive); err != nil {
+		return h.wrap(err)
+	}
+	return h.call("install_release", name, b.digest, state)
+}
+
+// release makes a build live with the given variables. If the live release has both already, it only makes sure that it runs everywhere.
+func (r *releases) release(b build, wanted map[*host]envFile) error {
+	if r.source != nil {
+		live, _ := r.source.find(r.live)
+		if live.digest == b.digest && r.first(func(h *host) bool { return h.env != wanted[h] }) == nil {
+			return r.switchTo(r.live)
+		}
+	}
+
+	name := r.nextName(time.Now())
+	r.say("Uploading release %s", name)
+	err := r.each(func(h *host) error {
+		if err := h.install(name, b, "pending"); err != nil || h.env == wanted[h] {
+			return err
+		}
+		return h.call("write_file", "/etc/game/"+name+".env", "600", string(wanted[h]))
+	})
+	if err != nil {
+		return err
+	}
+	return r.switchTo(name)
+}
+
+// nextName returns a name that sorts after all others, even if this computer's clock is behind.
+func (r *releases) nextName(now time.Time) string {
+	name := now.UTC().Format(releaseNameLayout)
+	for _, h := range r.hosts {
+		for _, other := range h.releases {
+			if at, err := time.Parse(releaseNameLayout, other.name); err == nil && other.name >= name {
+				name = at.Add(time.Second).Format(releaseNameLayout)
+			}
+		}
+	}
+	return name
+}
+
+func (r *releases) rollBack() error {
+	if r.source == nil {
+		return errors.New("the hosts have no release yet")
+	}
+	// A rollback that was interrupted while it published must not go back a second time.
+	wasRollingBack := r.lagging().first(func(h *host) bool { return h.live > r.live }) != nil
+	if err := r.catchUp(); err != nil {
+		return err
+	}
+
+	hasUnfinishedRelease := r.first(func(h *host) bool {
+		return slices.ContainsFunc(h.releases, func(other release) bool { return other.isPending && other.isRunning })
+	}) != nil
+	if wasRollingBack || hasUnfinishedRelease {
+		return r.switchTo(r.live)
+	}
+	for _, earlier := range slices.Backward(r.source.releases) {
+		if earlier.name < r.live && !earlier.isPending {
+			return r.switchTo(earlier.name)
+		}
+	}
+	return errors.New("there is no earlier release")
+}
+
+// switchTo starts a release's backends, hands all rooms to them in one rollout, and publishes the release.
+func (r *releases) switchTo(name string) error {
+	var drained string
+	if r.live != "" && name != r.live {
+		// The live release serves during the rollout and after a failure. If it cannot start, the new one may be its fix.
+		_ = r.each(func(h *host) error { return h.call("start_backend", r.live, h.nodeID) })
+		if !r.force {
+			drained = "drained"
+		}
+	}
+
+	r.say("Starting the backends of release %s", name)
+	if err := r.each(func(h *host) error { return h.call("start_backend", name, h.nodeID, drained) }); err != nil {
+		return r.abandon(name, err)
+	}
+	keep, err := r.handOver(name)
+	if err != nil {
+		return err
+	}
+
+	if name != r.live {
+		r.serial++
+	}
+	if err := r.each(func(h *host) error {
+		return h.call(append([]string{"publish", name, strconv.Itoa(r.serial)}, keep...)...)
+	}); err != nil {
+		return err
+	}
+	r.say("Release %s is live", name)
+	return nil
+}
+
+// handOver gives all rooms to a release's backends. It returns the releases that rooms still need for their version.
+func (r *releases) handOver(name string) (keep []string, err error) {
+	own, others, err := r.backendsOf(name)
+	if err != nil {
+		return nil, err
+	}
+	if r.force || name == r.live && len(others) == 0 {
+		return nil, r.open(own)
+	}
+
+	r.say("Rolling out release %s", name)
+	coordinator, command := r.hosts[0], slices.Concat([]string{"roll_out", "--app", appID}, r.rolloutFlags)
+	for _, b := range own {
+		command = append(command, b.BackendName)
+	}
+	out, err := coordinator.stream(func(line string) { r.say("  %s", line) }, command...)
+	if err != nil {
+		return nil, coordinator.wrap(err)
+	}
+
+	status, text, _ := strings.Cut(out, "\n")
+	var report rollout.Report
+	_ = json.Unmarshal([]byte(text), &report) // a rollout that rejects its flags has no report
+	if status != "0" {
+		return nil, r.fail(name, report)
+	}
+	for _, left := range report.Left {
+		r.say("  %s", left)
+	}
+	for _, old := range report.Old {
+		if old.Needed {
+			r.say("  backend %q keeps running, because rooms require its version", old.BackendName)
+			keep = append(keep, releaseOf(old.BackendName))
+		}
+	}
+	return keep, nil
+}
+
+func releaseOf(backendName string) string {
+	return backendName[:min(len(backendName), len(releaseNameLayout))]
+}
+
+// backendsOf returns the app's backends of one release, and its other ones.
+func (r *releases) backendsOf(name string) (own, others []admin.Backend, err error) {
+	var list admin.BackendList
+	err = r.hosts[0].query(&list, "backends", "--app", appID)
+	for _, b := range list.Backends {
+		if releaseOf(b.BackendName) == name {
+			own = append(own, b)
+		} else {
+			others = append(others, b)
+		}
+	}
+	return own, others, err
+}
+
+// open lets backends take rooms.
+func (r *releases) open(backends []admin.Backend) error {
+	var errs []error
+	for _, b := range backends {
+		if b.Draining {
+			errs = append(errs, r.hosts[0].call("trunkline", "drain", "--cancel", "--kind", "backend", "--app", appID, b.BackendName))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// fail cleans up after a failed rollout. The release's backends stop only if others can serve all rooms.
+func (r *releases) fail(name string, report rollout.Report) error {
+	if report.Failure != nil {
+		if h := r.withNode(strings.TrimPrefix(report.Failure.BackendName, name+"-")); h != nil {
+			_, _ = h.stream(func(line string) { r.say("  %s: %s", h, line) }, "show_log", name)
+		}
+	}
+
+	own, others, err := r.backendsOf(name)
+	if err != nil {
+		return err
+	}
+	if len(report.Needed) > 0 || len(others) == 0 {
+		return errors.Join(r.open(own), fmt.Errorf("release %s failed, but its backends keep running, because no others can serve all rooms. "+
+			"The web client is unchanged. Deploy a fix, or deploy again with --force", name))
+	}
+	if !slices.ContainsFunc(others, func(b admin.Backend) bool { return !b.Draining }) {
+		if err := r.open(others); err != nil {
+			return err
+		}
+	}
+	return r.abandon(name, errors.New("the rollout failed"))
+}
+
+// abandon returns each host to what it had of a release before this deploy.
+func (r *releases) abandon(name string, cause error) error {
+	if name == r.live {
+		return cause
+	}
+	err := r.each(func(h *host) error {
+		switch before, found := h.find(name); {
+		case !found:
+			return h.call("remove_release", name)
+		case !before.isRunning:
+			return h.call("stop_backend", name)
+		}
+		return nil
+	})
+	return errors.Join(cause, err, fmt.Errorf("release %s was not published, so the game stays as it was", name))
+}

@@ -1,0 +1,56 @@
+# shellcheck shell=bash disable=SC2016,SC2154
+# Describes a host without changing it.
+
+# fact NAME COMMAND... prints the command's output in base64, and ignores its failure.
+fact() { echo "$1 $({ "${@:2}" 2>/dev/null || true; } | base64 -w 0)"; }
+
+has_node_20() { [ "$(node -p 'process.versions.node.split(".")[0]' 2>/dev/null || echo 0)" -ge 20 ]; }
+
+check_system() {
+  [[ -x /usr/bin/apt-get && -d /run/systemd/system ]] || fail "the host needs Debian or Ubuntu with systemd"
+  if has_node_20; then return; fi
+
+  quietly apt-get update -q || fail "cannot update apt's package lists"
+  offered=$(apt-cache policy nodejs | sed -n 's/^ *Candidate: \([0-9]*:\)\?//p')
+  [ "${offered%%.*}" -ge 20 ] 2>/dev/null ||
+    fail "the game needs Node 20, but apt offers ${offered:-none}; use Debian 13 or Ubuntu 26.04, or install Node in /usr or /usr/local"
+}
+
+# Prints a line for each release: its name, its digest, whether it was ever published, and the state of its backend.
+list_releases() {
+  for dir in /opt/game/releases/[0-9]*/; do
+    [ -d "$dir" ] || continue
+    name=$(basename "$dir") state=published
+    [ ! -e "$dir/pending" ] || state=pending
+    echo "$name $(cat "$dir/digest" || echo unknown) $state $(systemctl is-active "game@$name" || true)"
+  done
+}
+
+# inspect ADDRESS
+inspect() {
+  check_system
+  fact architecture dpkg --print-architecture
+  fact hostname hostname
+  fact addresses hostname -I
+  fact route ip -oneline route get "$1"
+  fact listeners ss -Hlntup
+  fact package dpkg-query --show --showformat '${db:Status-Status}' trunkline
+  fact config cat /etc/trunkline/trunkline.yaml
+  fact key ls /var/lib/trunkline/node/cluster.key
+  fact status timeout 20 trunkline status --json
+  fact variables cat /etc/game.env
+  fact page readlink /opt/game/page
+  fact serial cat /opt/game/serial
+  fact releases list_releases
+}
+
+# try_port ADDRESS PORT prints "open", "refused", or "dropped" if nothing responds.
+try_port() {
+  if timeout 5 bash -c ': <>"/dev/tcp/$0/$1"' "$1" "$2" 2>"$work/error"; then
+    echo open
+  elif grep -q 'Connection refused' "$work/error"; then
+    echo refused
+  else
+    echo dropped
+  fi
+}

@@ -1,0 +1,59 @@
+# shellcheck shell=bash disable=SC2154
+# Installs, configures and starts the host's node.
+
+apt_install() {
+  export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
+  quietly apt-get update -q
+  quietly apt-get install -qy --no-install-recommends -o DPkg::Lock::Timeout=300 -o DPkg::Options::=--force-confold "$@"
+}
+
+check_package() {
+  built=$(dpkg-deb --field "$work/trunkline.deb" Architecture) needed=$(dpkg --print-architecture)
+  [ "$built" = "$needed" ] || fail "the package is for $built, but the host needs $needed"
+}
+
+install_package() { apt_install --reinstall "$work/trunkline.deb"; }
+
+# prepare UNIT installs Node and the backend's unit, and creates the directories of the game.
+prepare() {
+  has_node_20 || apt_install nodejs
+  has_node_20 || fail "$(command -v node) is older than Node 20; remove or upgrade it"
+  mkdir -p /opt/game/releases /etc/game
+  if [ ! -e /opt/game/page ]; then
+    mkdir -p /opt/game/empty
+    echo "The game has no release yet." >/opt/game/empty/index.html
+    ln -sfn empty /opt/game/page
+  fi
+  write_file /etc/systemd/system/game@.service 644 "$1"
+  systemctl daemon-reload
+}
+
+# This does not wait for the node, which may need the other nodes for a quorum.
+start_node() { systemctl start --no-block trunkline; }
+
+# restart_node CONFIG [upgrade] restarts the node with a new configuration file, and optionally with the uploaded package.
+restart_node() {
+  config=/etc/trunkline/trunkline.yaml
+  [ -z "${2:-}" ] || install_package
+  write_file "$work/trunkline.yaml" 600 "$1"
+  quietly trunkline config check --config "$work/trunkline.yaml"
+  install -m 640 -g trunkline "$work/trunkline.yaml" $config.new
+  mv $config.new $config
+  systemctl enable --quiet trunkline
+  systemctl restart trunkline
+}
+
+await_node() {
+  for ((end = SECONDS + 90; SECONDS < end; )); do
+    if trunkline health >/dev/null 2>&1; then return; fi
+    sleep 0.5
+  done
+  journalctl --no-pager --output cat --lines 15 --unit trunkline >&2 || true
+  fail "the node is not ready; see its log above, and check the firewall"
+}
+
+# create_app ID SECRET
+create_app() {
+  write_file "$work/secret" 600 "$2"
+  trunkline apps create game --id "$1" --secret-file "$work/secret"
+}

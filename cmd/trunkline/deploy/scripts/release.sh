@@ -1,0 +1,86 @@
+# shellcheck shell=bash disable=SC2154
+# Keeps the releases in /opt/game/releases, and runs their backends.
+
+releases=/opt/game/releases
+
+# install_release NAME DIGEST [pending] unpacks the uploaded release.tgz. A release is pending until it is published.
+install_release() {
+  dir=$releases/.incoming
+  rm -rf $dir
+  mkdir $dir
+  tar --extract --gzip --no-same-owner --touch --file "$work/release.tgz" --directory $dir
+  echo '{ "type": "module" }' >$dir/server/package.json
+  echo "$2" >$dir/digest
+  [ -z "${3:-}" ] || touch $dir/pending
+  chmod -R a+rX $dir
+  find $dir/web -type f -iregex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\|ttf\|txt\|xml\)' \
+    -exec gzip --keep --force --no-name {} +
+  find $dir/web -name '*.br' -exec touch {} + # the node ignores a compressed copy that is older than its file
+  sync --file-system $dir
+  mv -T $dir "$releases/$1"
+}
+
+export_release() { tar --create --gzip --directory "$releases/$1" server web | base64 -w 0; }
+
+show_log() { journalctl --no-pager --output cat --lines 30 --unit "game@$1" >&2 || true; }
+
+# start_backend RELEASE NODE [drained] returns when the backend has connected. It is enabled first, because it may get rooms that only it
+# can load. The backends that setup.sh's unit has started have no node in their names.
+start_backend() {
+  systemctl enable --quiet --now "game@$1"
+  restarts=$(systemctl show --value -p NRestarts "game@$1")
+  for ((end = SECONDS + 45; SECONDS < end; )); do
+    attached=$(trunkline backends --json 2>/dev/null || true)
+    if grep -qF -e "\"$1-$2\"" -e "\"$1\"" <<<"$attached"; then
+      [ -z "${3:-}" ] || trunkline drain --kind backend "$1-$2" >/dev/null 2>&1 || true # the rollout drains it too
+      return
+    fi
+    [ "$(systemctl show --value -p NRestarts "game@$1")" = "$restarts" ] || break
+    sleep 0.2
+  done
+  show_log "$1"
+  fail "the backend of release $1 does not start"
+}
+
+stop_backend() { systemctl disable --quiet --now "game@$1"; }
+
+remove_release() {
+  stop_backend "$1"
+  rm -rf "${releases:?}/$1" "/etc/game/$1.env"
+}
+
+# roll_out FLAG... prints the exit status of 'trunkline rollout', and then its report. It interrupts the rollout, which then undoes itself,
+# if the connection is lost.
+roll_out() {
+  trunkline rollout --json "$@" >"$work/report" &
+  while kill -0 $! 2>/dev/null; do
+    echo >&2 || { kill $!; break; }
+    sleep 0.2
+  done
+  wait $! && echo 0 || echo $?
+  cat "$work/report"
+}
+
+# publish RELEASE SERIAL KEEP... serves the release's web client, adopts its variables, and stops the backends of other releases except
+# those in KEEP. It keeps the four published releases before it.
+publish() {
+  new=$1
+  cd $releases || exit
+  # The page also has the assets of the other releases, for players who still have one of those open.
+  mkdir -p "$new/page"
+  for assets in */web/assets; do
+    [ ! -d "$assets" ] || cp -rlf "$assets" "$new/page"
+  done
+  cp -rlf "$new/web/." "$new/page"
+  [ ! -e "/etc/game/$new.env" ] || mv "/etc/game/$new.env" /etc/game.env
+  rm -f "$new/pending"
+  ln -sfn "releases/$new/page" ../page.new
+  mv -T ../page.new ../page
+  write_file ../serial 644 "$2"
+
+  earlier=0
+  for old in $(printf '%s\n' [0-9]* | sort -r); do
+    if [[ " $new ${*:3} " == *" $old "* ]]; then continue; fi
+    if [ -e "$old/pending" ] || [[ $old > $new ]] || ((++earlier > 4)); then remove_release "$old"; else stop_backend "$old"; fi
+  done
+}

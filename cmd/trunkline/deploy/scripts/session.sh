@@ -1,0 +1,53 @@
+# shellcheck shell=bash
+# Runs the functions of the other scripts on request. Bash reads all scripts and then the requests from standard input, so a secret in a
+# request reaches no command line as long as it is passed only to builtins.
+
+fail() { echo "$*" >&2; exit 1; }
+
+# quietly COMMAND... prints the command's output only if it fails.
+quietly() {
+  "$@" >"$work/output" 2>&1 9<&- || { tail -n 30 "$work/output" >&2; return 1; }
+}
+
+# write_file PATH MODE TEXT replaces a file atomically.
+write_file() {
+  (umask 077; printf %s "$3" >"$1.new")
+  chmod "$2" "$1.new"
+  sync "$1.new"
+  mv "$1.new" "$1"
+}
+
+# A step inherits the lock, so it keeps other deploys out even if it outlives its connection.
+lock() {
+  flock --wait "$1" 9 || fail "another deploy is running on this host; try again when it has finished"
+}
+
+# serve MARK SECONDS handles requests until the connection closes or is idle for SECONDS. A request is a line with a function and its
+# arguments, each escaped for printf and prefixed with "=". The function's standard error is sent as it is written. Then follow a line with
+# MARK, the exit status and the size of the standard output, and that output.
+serve() {
+  local words word request result status
+  export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
+  umask 022
+  trap '' HUP PIPE # a step must not stop halfway
+  work=$(mktemp -d /var/tmp/game-deploy.XXXXXX) && cd / && exec 9>/run/game-deploy.lock || exit
+  trap 'rm -rf "$work"' EXIT
+
+  while read -r -t "$2" -a words; do
+    [ ${#words[@]} -gt 0 ] || continue # a heartbeat
+    request=()
+    for word in "${words[@]}"; do
+      printf -v word %b "$word"
+      request+=("${word#=}")
+    done
+
+    if [ "${request[0]}" = receive ]; then # NAME SIZE, and then the file's bytes
+      head -c "${request[2]}" >"$work/${request[1]}" || exit
+      result='' status=0
+    else
+      { result=$(set -eu -o pipefail; "${request[@]}" 2>&3 </dev/null); status=$?; } 3>&1
+    fi
+    printf '\n%s %d %d\n%s' "$1" "$status" ${#result} "$result" || exit
+  done
+  exit
+}

@@ -1,0 +1,179 @@
+package deploy
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"embed"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os/exec"
+	"strings"
+	"sync"
+	"time"
+)
+
+//go:embed scripts
+var scripts embed.FS
+
+const (
+	// A host ends a session that is idle for idleLimit, so that a computer that has vanished does not hold the lock.
+	idleLimit, heartbeat = time.Minute, 10 * time.Second
+	// maxLogLines limits how much of a failed step's output an error shows.
+	maxLogLines = 40
+
+	asRoot = `sh -c 'if [ "$(id -u)" = 0 ]; then exec bash -s; else exec sudo -n bash -s; fi'`
+)
+
+// errDisconnected means that a step's result is unknown. The host finishes the step regardless.
+var errDisconnected = errors.New("the SSH connection failed")
+
+// shell is one SSH session in which a host runs the functions of the directory scripts. All steps share it, so ssh authenticates once and
+// a step costs one round trip. scripts/session.sh describes the protocol. It is safe for concurrent use.
+type shell struct {
+	mu     sync.Mutex
+	in     io.WriteCloser
+	out    *bufio.Reader
+	mark   string
+	wait   func() error
+	errors bytes.Buffer // of ssh and sudo; complete once wait has returned
+}
+
+func script(name string) string {
+	text, _ := scripts.ReadFile("scripts/" + name) // embedded
+	return strings.ReplaceAll(string(text), "\r", "")
+}
+
+// openShell starts cmd, which must run Bash on a host, and sends it the scripts. The session ends with ctx.
+func openShell(ctx context.Context, cmd *exec.Cmd) (*shell, error) {
+	s := &shell{mark: rand.Text()}
+	cmd.Stderr, cmd.WaitDelay = &s.errors, time.Second
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr); err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	s.in, s.out, s.wait = in, bufio.NewReader(out), sync.OnceValue(cmd.Wait)
+
+	var program strings.Builder
+	files, _ := fs.Glob(scripts, "scripts/*.sh")
+	for _, file := range files {
+		program.WriteString(script(strings.TrimPrefix(file, "scripts/")))
+	}
+	fmt.Fprintf(&program, "serve %s %.0f\n", s.mark, idleLimit.Seconds())
+	_, _ = io.WriteString(in, program.String()) // the first step reports a failure
+
+	go s.keepAlive(ctx)
+	return s, nil
+}
+
+func (s *shell) keepAlive(ctx context.Context) {
+	ticker := time.NewTicker(heartbeat)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			s.mu.Lock()
+			_, _ = io.WriteString(s.in, "\n")
+			s.mu.Unlock()
+		}
+	}
+}
+
+func (s *shell) close() {
+	_ = s.in.Close()
+	_ = s.wait()
+}
+
+// run calls a function or a program, and returns its standard output. An error has the end of its standard error.
+func (s *shell) run(words ...string) (string, error) { return s.request(words, nil, nil) }
+
+// stream is like run, but passes each line of standard error to log instead.
+func (s *shell) stream(log func(line string), words ...string) (string, error) {
+	return s.request(words, nil, log)
+}
+
+// upload writes a file into the session's temporary directory.
+func (s *shell) upload(name string, data []byte) error {
+	_, err := s.request([]string{"receive", name, fmt.Sprint(len(data))}, data, nil)
+	return err
+}
+
+func (s *shell) request(words []string, payload []byte, log func(string)) (string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, err := io.Copy(s.in, io.MultiReader(strings.NewReader(encodeRequest(words)), bytes.NewReader(payload))); err != nil {
+		return "", s.disconnected()
+	}
+
+	var lines []string
+	for {
+		line, err := s.out.ReadString('\n')
+		if err != nil {
+			return "", s.disconnected()
+		}
+		var status, size int
+		if _, err := fmt.Sscanf(line, s.mark+" %d %d\n", &status, &size); err == nil {
+			return s.readResult(words[0], status, size, lines)
+		}
+
+		switch line = strings.TrimRight(line, " \r\n"); {
+		case line == "":
+		case log != nil:
+			log(line)
+		default:
+			lines = append(lines[max(0, len(lines)+1-maxLogLines):], line)
+		}
+	}
+}
+
+func (s *shell) readResult(step string, status, size int, log []string) (string, error) {
+	result := make([]byte, size)
+	if _, err := io.ReadFull(s.out, result); err != nil {
+		return "", s.disconnected()
+	}
+	switch {
+	case status == 0:
+		return string(result), nil
+	case len(log) == 0:
+		return "", fmt.Errorf("%s exited with status %d", step, status)
+	case len(log) == 1:
+		return "", errors.New(log[0])
+	}
+	return "", errors.New("\n  " + strings.Join(log, "\n  "))
+}
+
+func (s *shell) disconnected() error {
+	s.close()
+	reason := strings.TrimSpace(strings.ReplaceAll(s.errors.String(), "\r", ""))
+	if strings.Contains(reason, "sudo") {
+		reason += "; log in as root, or as a user whose sudo needs no password"
+	}
+	if reason == "" {
+		return errDisconnected
+	}
+	return fmt.Errorf("%w: %s", errDisconnected, reason)
+}
+
+func encodeRequest(words []string) string {
+	var line strings.Builder
+	for _, word := range words {
+		line.WriteString(" =")
+		for _, b := range []byte(word) {
+			if b <= ' ' || b == '\\' || b > '~' {
+				fmt.Fprintf(&line, `\x%02x`, b)
+			} else {
+				line.WriteByte(b)
+			}
+		}
+	}
+	return line.String() + "\n"
+}

@@ -1,0 +1,43 @@
+package deploy
+
+import (
+	"maps"
+	"strings"
+	"testing"
+)
+
+func TestVariablesAreLiteral(t *testing.T) {
+	text := "# keys\r\n\r\nexport A=1 # one\r\nB = \"two # words\"\r\nC='$(x) \"\\n\"'\r\nD=a#b=c\r\nE=\r\nF= # none\r\nG=#fff"
+	want := variables{"A": "1", "B": "two # words", "C": `$(x) "\n"`, "D": "a#b=c", "E": "", "F": "", "G": "#fff"}
+	for _, text := range []string{text, asUTF16(text)} {
+		if got, err := readVariables(saved(t, text)); err != nil || !maps.Equal(got, want) {
+			t.Errorf("got %q, %v", got, err)
+		}
+	}
+}
+
+func TestVariableErrorsNameTheLineButNotTheValue(t *testing.T) {
+	for line, want := range map[string]string{
+		"hunter2":           "expected NAME=VALUE",
+		"A=hunter2":         "A is set twice",
+		`B="hunter2`:        "the quotes of B",
+		"NODE_URL=hunter2":  "remove NODE_URL",
+		"B=hunter2\xff\xfe": "not UTF-8",
+	} {
+		_, err := readVariables(saved(t, "A=1\n"+line))
+		if err == nil || !strings.Contains(err.Error(), "line 2: ") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: got %v, want %q", line, err, want)
+		}
+	}
+}
+
+func TestEnvFileKeepsWhatNeedsNoChange(t *testing.T) {
+	change := variables{"SAME": "a b", "OLD": "new", "GONE": "", "ODD": "a \"b\" $c \\d `e` 'f'"}
+	got := envFile("# mine\nMINE=1\nSAME='a b'\nOLD=1\nOLD=2\nGONE=x").with(change)
+	if want := envFile("# mine\nMINE=1\nSAME='a b'\nODD=\"a \\\"b\\\" \\$c \\\\d \\`e\\` 'f'\"\nOLD=new\n"); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+	if again := got.with(change); again != got || got.get("ODD") != change["ODD"] {
+		t.Errorf("a second change gives:\n%s", again)
+	}
+}

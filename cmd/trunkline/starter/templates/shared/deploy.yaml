@@ -1,0 +1,13 @@
+# `npm run deploy` puts the game on these hosts: https://github.com/trunkline-edge/trunkline/blob/main/docs/build/deploy.md
+
+domain: # such as game.example.com
+email: # for Let's Encrypt, whose terms you accept by setting it
+
+# Servers with Debian 13 or Ubuntu 26.04. The first one also runs PostgreSQL, unless you set DATABASE_URL.
+hosts:
+  # - { ssh: root@203.0.113.1, region: fra }
+  # - { ssh: root@198.51.100.1, region: iad }
+  # - { ssh: root@192.0.2.1, region: syd }
+
+# With several regions, delegate a DNS zone to the hosts, so that each player connects to the nearest one.
+# zone: play.example.com
