@@ -1,14 +1,14 @@
 # The long tests of `make test-nightly` and `make test-release`. Those of deployments are in release.mk.
 
 RELEASE_STEPS := simulation fuzz race-rest race-faults race-node hundred-nodes runbooks older-releases compat repeat scenarios world-scenarios \
-  mutants terraform-test helm-test random-faults soak-faults soak-messages soak
+  mutants long-deployments terraform-test helm-test random-faults soak-faults soak-messages soak
 
 # A night has two hours on two cores. So it shortens the random tests, and DAY, from 1 to 7, chooses one of the WEEKLY lists and a
 # seventh of the scenarios, the mutants and the packages to repeat.
 DAY              ?= $(shell date -u +%u)
 NIGHTLY_SETTINGS  = env DAY=$(DAY) TRUNKLINE_DAY=$(DAY) SOAK_TIME=8m FUZZTIME=10s REPEAT=12
 NIGHTLY_STEPS    := race-rest mutants repeat fuzz simulation random-faults \
-  weekly older-releases compat soak-messages process-scenarios daily-scenarios
+  weekly long-deployments older-releases compat soak-messages process-scenarios daily-scenarios
 
 WEEKLY_1 := terraform-modules terraform-openstack
 WEEKLY_2 := terraform-aws

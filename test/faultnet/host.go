@@ -22,6 +22,8 @@ type Host struct {
 	Name, Region string
 	Addr         netip.Addr
 	Memory       *memnet.Host // nil for a namespace
+	// Etc is a directory whose files replace those of /etc for the host's commands, as with 'ip netns exec'.
+	Etc string
 
 	network   *Network
 	namespace *os.File
@@ -128,7 +130,12 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	if h == nil {
 		return exec.Command(name, args...)
 	}
-	return exec.Command("nsenter", append([]string{"--net=" + h.namespacePath(), "--", name}, args...)...)
+	enter := []string{"--net=" + h.namespacePath(), "--"}
+	if h.Etc != "" {
+		const bind = `for file in $(find "$0" -type f -printf '%P\n'); do mount --bind "$0/$file" "/etc/$file"; done; exec "$@"`
+		enter = append(enter, "unshare", "--mount", "sh", "-ec", bind, h.Etc)
+	}
+	return exec.Command("nsenter", append(append(enter, name), args...)...)
 }
 
 // Dial connects from h to an IP address and port. If h is nil, Dial uses the test's own network namespace.

@@ -10,9 +10,11 @@ mkdir "$1/written" "$1/work" "$1/copy"
 mount -t overlay none -o "lowerdir=/,upperdir=$1/written,workdir=$1/work" "$1/copy"
 cd "$1/copy"
 install /dev/stdin user-data # the test closes stdin once eth0 exists
-ip link set eth0 up
-ip address add "$3" peer "$4" dev eth0
-ip route add default via "$4"
+if [ "$3" ]; then # otherwise the network namespace is ready
+	ip link set eth0 up
+	ip address add "$3" peer "$4" dev eth0
+	ip route add default via "$4"
+fi
 
 # Protect the host's kernel settings and devices.
 mount -t proc proc proc

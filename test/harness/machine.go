@@ -28,6 +28,15 @@ type Machine struct {
 // "m" and the machine's PID has the address gateway. A nil router is the test's own network namespace. The machine's nodes order their
 // certificates from https://GATEWAY/acme.
 func BootMachine(router *faultnet.Host, addr, gateway, userData string) (*Machine, error) {
+	return boot(router, addr, gateway, userData)
+}
+
+// BootMachineAs is like BootMachine for a machine that has the network namespace of host. Its nodes order from https://AUTHORITY/acme.
+func BootMachineAs(host *faultnet.Host, authority, userData string) (*Machine, error) {
+	return boot(host, "", authority, userData)
+}
+
+func boot(router *faultnet.Host, addr, gateway, userData string) (*Machine, error) {
 	cgroups, err := exec.Command("findmnt", "-fnt", "cgroup2", "-o", "TARGET").Output()
 	if err != nil {
 		return nil, fmt.Errorf("machines need a mounted cgroup2: %w", err)
@@ -37,6 +46,9 @@ func BootMachine(router *faultnet.Host, addr, gateway, userData string) (*Machin
 		return nil, err
 	}
 	cmd := exec.Command("sh", "-c", bootScript, "boot.sh", WorkDir, cgroup, addr, gateway)
+	if addr == "" {
+		cmd = router.Command("sh", cmd.Args[1:]...)
+	}
 	cmd.Env, cmd.Stderr = []string{machinePath}, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Pdeathsig:  syscall.SIGKILL,
@@ -66,6 +78,9 @@ func BootMachine(router *faultnet.Host, addr, gateway, userData string) (*Machin
 const machinePath = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 func (m *Machine) connect(router *faultnet.Host, addr, gateway string) error {
+	if addr == "" {
+		return nil
+	}
 	cmd := router.Command("ip", "-batch", "-")
 	cmd.Stdin = strings.NewReader(fmt.Sprintf(
 		"link add m%[1]s up type veth peer name eth0 netns %[1]s\naddress add %s peer %s dev m%[1]s", m.PID(), gateway, addr))

@@ -3,6 +3,7 @@
 package packages
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
@@ -24,24 +25,25 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// authority is Pebble at https://GATEWAY/acme, with a name server that leads every name to the server. It is a role, because it must
+// authority is Pebble at https://ADDRESS/acme. Without a Resolver, every name resolves to the server. It is a role, because it must
 // reach the server from outside to validate it.
-type authority struct{ CertFile, KeyFile string }
+type authority struct{ Address, Resolver, CertFile, KeyFile string }
 
 // trust is what a client needs to accept the authority's certificates.
 type trust struct {
 	roots      *x509.CertPool
+	rootPEM    string
 	issuerHash string // of the intermediate's public key, for Chromium
 }
 
 // startAuthority returns when the authority listens. certFile is the certificate of its API.
-func startAuthority(t *testing.T, outside *faultnet.Host) (certFile string, issued trust) {
-	certFile, keyFile, err := harness.WriteCertificate(t.TempDir(), gateway)
+func startAuthority(t *testing.T, outside *faultnet.Host, address, resolver string) (certFile string, issued trust) {
+	certFile, keyFile, err := harness.WriteCertificate(t.TempDir(), address)
 	harness.Check(t, err)
 	var events eventlog.Log[harness.Event]
-	harness.StartRole(t, outside, "pebble", &authority{certFile, keyFile}, events.Add)
+	harness.StartRole(t, outside, "pebble", &authority{address, resolver, certFile, keyFile}, events.Add)
 	started := harness.WaitNext(t, "Pebble", &events)
-	issued = trust{x509.NewCertPool(), started.Key}
+	issued = trust{x509.NewCertPool(), started.Text, started.Key}
 	issued.roots.AppendCertsFromPEM([]byte(started.Text))
 	return certFile, issued
 }
@@ -54,13 +56,13 @@ func (a *authority) Run() error {
 		return err
 	}
 	go dns.ActivateAndServe(names, nil, dns.HandlerFunc(resolveToServer))
-	api, err := net.Listen("tcp", gateway+":443")
+	api, err := net.Listen("tcp", a.Address+":443")
 	if err != nil {
 		return err
 	}
 	logger, store := log.Default(), db.NewMemoryStore()
 	issuer := ca.New(logger, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: 90 * 24 * 3600}})
-	front := wfe.New(logger, store, va.New(logger, 80, 443, false, names.Addr().String(), store), issuer, nil, false, false, 1, 1)
+	front := wfe.New(logger, store, va.New(logger, 80, 443, false, cmp.Or(a.Resolver, names.Addr().String()), store), issuer, nil, false, false, 1, 1)
 	mux := http.NewServeMux()
 	mux.Handle("/", front.Handler())
 	mux.Handle("/acme", http.RedirectHandler(wfe.DirectoryPath, http.StatusFound))

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -24,7 +23,7 @@ func TestPackageFromAWindowsCloneNeedsOnlyGo(t *testing.T) {
 		mkdir goroot; ln -s "$(go env GOROOT)"/* goroot; rm -f goroot/LICENSE`)
 
 	p.run(`export GOROOT=$PWD/goroot PATH=$PWD/goroot/bin GOTOOLCHAIN=local GOFLAGS=-trimpath; umask 077
-		` + strings.Replace(fiveCommands(t)[0], "amd64", runtime.GOARCH, 1))
+		go run -C "$CLONE" ./deploy/package deb ` + runtime.GOARCH)
 
 	// Only the programs may differ, because they name their commit.
 	describe := func(deb string) string {
@@ -38,7 +37,7 @@ func TestPackageFromAWindowsCloneNeedsOnlyGo(t *testing.T) {
 }
 
 // The backend's package is a link to the clone, as in the guide, so the build must replace the link by a copy.
-func TestOwnGameIsBuiltAsTheScriptsExpect(t *testing.T) {
+func TestOwnGameIsBuiltAsTheGuideSays(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node", "npm")
 	p := newProject(t, append(os.Environ(), "npm_config_offline=true", "npm_config_audit=false"))
@@ -49,10 +48,9 @@ func TestOwnGameIsBuiltAsTheScriptsExpect(t *testing.T) {
 	harness.Check(t, err)
 	p.run(fmt.Sprintf(`mkdir -p web dist/stale; touch web/index.html; cp -r %q linked; npm install ./linked`, backend))
 
-	p.run(`trunkline() { ` + fmt.Sprintf("%q", harness.Binary(t)) + ` "$@"; }
-		` + blockOf(t, deployPage, "../starter") + "npm run build")
+	p.run(blockOf(t, deployPage, "scripts.build") + "npm run build")
 
-	out := p.run(`test -e deploy/setup.sh; test -e dist/web/index.html; test ! -e dist/stale; test -z "$(find dist -type l)"
+	out := p.run(`test -e dist/web/index.html; test ! -e dist/stale; test -z "$(find dist -type l)"
 		rm -r linked node_modules; echo '{ "type": "module" }' >dist/server/package.json; node dist/server/main.js`)
 	if out != "arena function\n" {
 		t.Errorf("the built backend prints %q", out)

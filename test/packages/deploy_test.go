@@ -5,11 +5,13 @@ package packages
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const (
@@ -17,18 +19,33 @@ const (
 	gameURL    = "https://" + serverName
 )
 
+// These are the commands of a project from 0.6.0, which has its own scripts.
+const (
+	upload        = `scp -r dist deploy "$CLONE/dist/trunkline.deb" root@game.example.com:`
+	setup         = "ssh root@game.example.com sh deploy/setup.sh game.example.com you@example.com"
+	release       = "ssh root@game.example.com sh deploy/release.sh"
+	releaseAgain  = "scp -r dist deploy root@game.example.com:\n" + release
+	releaseBefore = release + " --back"
+)
+
+// releasedScripts returns the directory deploy of a project from 0.6.0.
+func releasedScripts(t *testing.T) string {
+	return filepath.Join(testenv.CheckOut(t, "2b01da55"), "cmd/trunkline/starter/templates/shared/deploy")
+}
+
+// The scripts of an existing project run with today's package and SDKs.
 func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	t.Parallel()
 	deb, host := debianPackage(t), bootServer(t)
 	game := newShooter(t, "CLONE="+t.TempDir(), "PATH="+host.remoteTools()+":"+os.Getenv("PATH"))
 	game.run(fmt.Sprintf(`mkdir "$CLONE/dist"; ln -s %q "$CLONE/dist/trunkline.deb"`, deb))
+	game.run(fmt.Sprintf("cp %q/* deploy", releasedScripts(t)))
 	deployFirst(game, host)
 	host.checkExposure()
 	game.checkImage()
-	again := strings.SplitAfterN(blockOf(t, deployPage, "deploy root@"), "\n", 2)
 	game.run("cp -r dist ../first")
 	changeShooter(game)
-	game.run(again[0]) // before the match, whose two windows would slow the build
+	game.run("npm run build") // before the match, whose two windows would slow the build
 
 	browser := host.startBrowser()
 	ann, bob := openShooter(t, browser, "/"), openShooter(t, browser, "/")
@@ -42,13 +59,13 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	ann.awaitTicks()
 	bob.awaitTicks()
 
-	deployBroken(game, host, again[1])
+	deployBroken(game, host, releaseAgain)
 	ann.awaitTicks()
-	variants := releases{game, host, ann.awaitTicks, again[1]}
+	variants := releases{game, host, ann.awaitTicks, releaseAgain}
 	variants.deployBad(`if (saved) throw new Error("a bad release")`, "load")
 	variants.deployBad(`room.every(50, () => { if (room.sessions.length) throw new Error("a bad release"); })`, "every")
 	variants.deploySlowAndGoBack()
-	deployAgain(game, host, withFlags(again[1], "--watch 1s")) // a longer watch could outlast the match's room
+	deployAgain(game, host, withFlags(releaseAgain, "--watch 1s")) // a longer watch could outlast the match's room
 	for _, p := range []pilot{ann, bob} {
 		p.WaitUntil(`$("section[aria-label=Result]")`)
 		p.awaitOneMatchEach()
@@ -69,20 +86,9 @@ func newShooter(t *testing.T, env ...string) project {
 	return game
 }
 
-// fiveCommands returns the commands of the page. They have no operator and no wildcard, because PowerShell must run them too.
-func fiveCommands(t *testing.T) []string {
-	commands := strings.Split(strings.TrimSpace(blockOf(t, deployPage, "setup.sh")), "\n")
-	if len(commands) != 5 || strings.ContainsAny(strings.Join(commands, ""), "&;|*") {
-		t.Fatalf("want five simple commands: %q", commands)
-	}
-	return commands
-}
-
-// deployFirst runs the page's commands, except the first, which TestPackageFromAWindowsCloneNeedsOnlyGo runs.
 func deployFirst(game project, host *server) {
-	t, commands := game.t, fiveCommands(game.t)
-	build, upload, setup, release := commands[1], commands[2], commands[3], commands[4]
-	game.run(build)
+	t := game.t
+	game.run("npm run build")
 	game.run(`sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' deploy/setup.sh deploy/release.sh`) // as an editor on Windows may save them
 	game.run(upload)
 	host.offerNode("18.20.4")

@@ -21,8 +21,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-const checkName = "../../cmd/trunkline/starter/templates/shared/deploy/check-name.mjs"
-
 // nameCase describes the world in which setup.sh checks game.example.com. Its records are separated by commas, and name the addresses
 // of these hosts: SERVER is being set up, NAT and PROXY forward port 80 to it, OTHER has a web server of its own, and DEAD has none.
 type nameCase struct {
@@ -36,6 +34,7 @@ type nameCase struct {
 func TestSetupChecksTheNameAsLetsEncryptSeesIt(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node", "unshare")
+	checkName := filepath.Join(releasedScripts(t), "check-name.mjs")
 	for name, c := range map[string]nameCase{
 		"own address":              {zone: "game A SERVER"},
 		"alias":                    {zone: "game CNAME www, www A SERVER", cache: "game CNAME www"},
@@ -56,11 +55,11 @@ func TestSetupChecksTheNameAsLetsEncryptSeesIt(t *testing.T) {
 		"old AAAA record":         {zone: "game A NAT, game AAAA 2001:db8::1", problem: "AAAA record of game.example.com leads to 2001:db8::1"},
 		"loopback":                {zone: "game A 127.0.0.1", problem: "no other machine can reach"},
 	} {
-		t.Run(name, c.run)
+		t.Run(name, func(t *testing.T) { c.run(t, checkName) })
 	}
 }
 
-func (c nameCase) run(t *testing.T) {
+func (c nameCase) run(t *testing.T, checkName string) {
 	network := faultnet.New(t, 0, "SERVER", "NAT", "PROXY", "OTHER", "DEAD", "ZONE", "RESOLVER")
 	fill := func(text string) string {
 		for _, host := range network.Hosts {
@@ -116,9 +115,14 @@ func startNameServer(t *testing.T, host *faultnet.Host, address string) *nameSer
 	harness.Check(t, err)
 	t.Cleanup(func() { conn.Close() })
 
+	listener, err := host.Listen(net.JoinHostPort(address, "53"))
+	harness.Check(t, err)
+	t.Cleanup(func() { listener.Close() })
+
 	s := &nameServer{t: t}
 	s.set()
 	go dns.ActivateAndServe(nil, conn, s)
+	go dns.ActivateAndServe(listener, nil, s)
 	return s
 }
 
@@ -137,14 +141,26 @@ func (s *nameServer) set(lines ...string) {
 
 func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	answer, question := new(dns.Msg).SetRcode(query, dns.RcodeNameError), query.Question[0]
+	var addresses []dns.RR
 	for _, record := range *s.records.Load() {
-		if !strings.EqualFold(record.Header().Name, question.Name) {
+		header := record.Header()
+		if header.Rrtype == dns.TypeA {
+			addresses = append(addresses, record)
+		}
+		if header.Rrtype == dns.TypeNS && header.Name != "example.com." && dns.IsSubDomain(header.Name, question.Name) {
+			answer.Ns = append(answer.Ns, record)
+		}
+		if !strings.EqualFold(header.Name, question.Name) {
 			continue
 		}
 		answer.Rcode = dns.RcodeSuccess
-		if record.Header().Rrtype == question.Qtype {
+		if header.Rrtype == question.Qtype {
 			answer.Answer = append(answer.Answer, record)
 		}
+	}
+	answer.Authoritative = answer.Ns == nil
+	if !answer.Authoritative { // a referral
+		answer.Rcode, answer.Answer, answer.Extra = dns.RcodeSuccess, nil, addresses
 	}
 	_ = w.WriteMsg(answer)
 }

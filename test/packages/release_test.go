@@ -70,7 +70,7 @@ func (r releases) deploySlowAndGoBack() {
 	}
 	r.awaitTicks()
 
-	back := withFlags(blockOf(t, deployPage, "--back"), "--watch 1s")
+	back := withFlags(releaseBefore, "--watch 1s")
 	r.game.run(back)
 	if r.showsVariant() || r.host.backendService() != service {
 		t.Error("the page or the backend has not gone back")
@@ -81,13 +81,13 @@ func (r releases) deploySlowAndGoBack() {
 
 // failToGoBack expects that a previous release goes on if it was running, as it does while rooms need its version.
 func (r releases) failToGoBack() {
-	if out := r.game.run(withFlags(blockOf(r.game.t, deployPage, "--back"), "--help")); !strings.Contains(out, "--back returns") {
+	if out := r.game.run(withFlags(releaseBefore, "--help")); !strings.Contains(out, "--back returns") {
 		r.game.t.Errorf("--help has printed:\n%s", out)
 	}
 
 	previous := "game@" + r.host.run("ls /opt/game/releases | tail -n 2 | head -n 1")
 	r.host.run("systemctl start " + previous)
-	r.game.fails(withFlags(blockOf(r.game.t, deployPage, "--back"), "--watch 0s"), "the game stays as it was")
+	r.game.fails(withFlags(releaseBefore, "--watch 0s"), "the game stays as it was")
 	r.host.run("systemctl is-active " + previous + " && systemctl stop " + previous)
 }
 

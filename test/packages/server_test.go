@@ -38,9 +38,20 @@ type server struct {
 func bootServer(t *testing.T) *server {
 	testenv.NeedTools(t, "systemctl", "apt-get", "nsenter", "ip", "ss", "node")
 	s := &server{t: t, outside: faultnet.New(t, 0, "outside").Host("outside")}
-	var err error
-	s.machine, err = harness.BootMachine(s.outside, serverAddr, gateway, "#!/bin/sh\ntouch /booted\n")
+	machine, err := harness.BootMachine(s.outside, serverAddr, gateway, bootScript)
 	harness.Check(t, err)
+	var apiCertificate string
+	apiCertificate, s.issued = startAuthority(t, s.outside, gateway, "")
+	s.adopt(machine, apiCertificate)
+	return s
+}
+
+const bootScript = "#!/bin/sh\ntouch /booted\n"
+
+// adopt waits for a machine, and gives it Node and the certificate of the authority's API. It has no mirror for apt.
+func (s *server) adopt(machine *harness.Machine, apiCertificate string) {
+	t := s.t
+	s.machine = machine
 	t.Cleanup(func() {
 		if t.Failed() {
 			journal, _ := s.machine.Command("journalctl", "--no-pager", "--lines", "150").CombinedOutput()
@@ -49,14 +60,11 @@ func bootServer(t *testing.T) *server {
 		harness.Check(t, s.machine.Close())
 	})
 	harness.WaitFor(t, "the server to boot", func() bool { return s.machine.Command("test", "-e", "/booted").Run() == nil })
-	var apiCertificate string
-	apiCertificate, s.issued = startAuthority(t, s.outside)
 	node, err := exec.LookPath("node")
 	harness.Check(t, err)
 	s.install(apiCertificate, "/etc/ssl/certs/pebble.pem")
 	s.install(node, "/usr/local/bin/node")
 	s.run("rm -rf /etc/apt/sources.list /etc/apt/sources.list.d/*")
-	return s
 }
 
 // run runs a shell script as root, and returns its output.

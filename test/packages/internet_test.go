@@ -1,0 +1,257 @@
+//go:build e2e
+
+package packages
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/faultnet"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+// internet has three distant regions with a machine each, players in Sydney, and a developer. It has no route outward.
+//
+// sshd, systemd, PostgreSQL, Unbound and Chromium are real. These are stand-ins: each machine is an overlay of this one, on which Node and
+// PostgreSQL's programs are already installed; Pebble is Let's Encrypt; and nameServer is the DNS provider of example.com.
+type internet struct {
+	t                  *testing.T
+	network            *faultnet.Network
+	developer, players *faultnet.Host
+	provider           *nameServer
+	servers            map[string]*server // by region
+	issued             trust
+
+	apiCertificate, publicKey string
+}
+
+func newInternet(t *testing.T) *internet {
+	testenv.NeedTools(t, "systemctl", "apt-get", "nsenter", "ip", "ss", "node", "ssh", "sshd", "sudo", "unbound", "dig", "pg_createcluster")
+	network := faultnet.New(t, 0, "fra:fra", "iad:iad", "syd:syd", "players:syd", "developer", "provider", "resolver", "authority")
+	w := &internet{t: t, network: network, developer: network.Host("developer"), players: network.Host("players"), servers: map[string]*server{}}
+	network.SetPaths(faultnet.World{Players: []*faultnet.Host{w.players}}.Path)
+
+	w.provider = startNameServer(t, network.Host("provider"), w.address("provider"))
+	w.publishRecords("")
+	w.startResolver()
+	w.apiCertificate, w.issued = startAuthority(t, network.Host("authority"), w.address("authority"), w.address("resolver")+":53")
+
+	etc, key := t.TempDir(), filepath.Join(t.TempDir(), "key")
+	harness.Check(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).Run())
+	w.publicKey = key + ".pub"
+	harness.Check(t, os.Mkdir(filepath.Join(etc, "ssh"), 0o755))
+	for name, text := range map[string]string{
+		"resolv.conf":    "nameserver " + w.address("resolver") + "\n",
+		"ssh/ssh_config": fmt.Sprintf("IdentityFile %s\nUserKnownHostsFile %[1]s.hosts\nStrictHostKeyChecking accept-new\nBatchMode yes\n", key),
+	} {
+		harness.Check(t, os.WriteFile(filepath.Join(etc, name), []byte(text), 0o644))
+	}
+	w.developer.Etc, w.players.Etc = etc, etc
+	return w
+}
+
+func (w *internet) address(name string) string { return w.network.Host(name).Addr.String() }
+
+// startResolver starts Unbound, which follows the provider's delegations. It caches nothing, so that a test need not wait.
+func (w *internet) startResolver() {
+	dir := w.t.TempDir()
+	config := fmt.Sprintf(`server:
+  interface: %s
+  access-control: 10.77.0.0/16 allow
+  directory: %q
+  chroot: ""
+  username: ""
+  pidfile: ""
+  use-syslog: no
+  do-ip6: no
+  module-config: iterator
+  cache-max-ttl: 1
+  infra-host-ttl: 5
+  local-zone: . refuse
+  local-zone: example.com. transparent
+stub-zone:
+  name: example.com
+  stub-addr: %s
+`, w.address("resolver"), dir, w.address("provider"))
+	harness.Check(w.t, os.WriteFile(filepath.Join(dir, "unbound.conf"), []byte(config), 0o644))
+	harness.Start(w.t, "unbound", w.network.Host("resolver").Command("unbound", "-d", "-c", filepath.Join(dir, "unbound.conf")), nil)
+}
+
+// publishRecords gives the provider exactly the records that a deploy has printed.
+func (w *internet) publishRecords(output string) {
+	records := regexp.MustCompile(`(?m)^  \S+\. (A|NS) \S+$`).FindAllString(output, -1)
+	w.provider.set(append(records, "@ NS ns", "ns A "+w.address("provider"))...)
+}
+
+// boot starts a region's machine, which root and the user admin can log in to.
+func (w *internet) boot(region string) *server {
+	machine, err := harness.BootMachineAs(w.network.Host(region), w.address("authority"), bootScript)
+	harness.Check(w.t, err)
+	s := &server{t: w.t}
+	s.adopt(machine, w.apiCertificate)
+	s.install(w.publicKey, "/etc/ssh/developer.pub")
+	s.run(`rm -f /etc/resolv.conf; echo nameserver ` + w.address("resolver") + ` >/etc/resolv.conf
+		hostname ` + region + `; echo 127.0.0.1 localhost ` + region + ` >/etc/hosts
+		useradd --password '*' admin; echo 'admin ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/admin; usermod --password '*' root
+		printf 'AuthorizedKeysFile /etc/ssh/developer.pub\nUsePAM no\nStrictModes no\n' >/etc/ssh/sshd_config
+		ssh-keygen -A; systemd-tmpfiles --create --prefix /run/postgresql; systemctl start ssh`)
+	w.servers[region] = s
+	return s
+}
+
+// lose cuts a region's machine off from everything.
+func (w *internet) lose(region string) { w.network.Cut(w.network.Host(region), w.network.Hosts...) }
+
+func (w *internet) startBrowser() *harness.Browser {
+	return harness.StartBrowserOn(w.t, w.players, "--no-proxy-server", "--window-size=700,700",
+		"--ignore-certificate-errors-spki-list="+w.issued.issuerHash)
+}
+
+// deployedGame is a new project on the developer's computer.
+type deployedGame struct {
+	project
+	world *internet
+	said  strings.Builder // the output of all deploys
+}
+
+// newGame gives players an hour for a move, so that a match outlasts the deploys.
+func (w *internet) newGame() *deployedGame {
+	g := &deployedGame{project: project{w.t, w.t.TempDir(), append(os.Environ(), "DATABASE_URL=", "npm_config_update_notifier=false")}, world: w}
+	g.run(fmt.Sprintf("%q new .; npm install --prefer-offline --no-audit --no-fund", harness.Binary(w.t)))
+	g.replace("server/game.ts", "TURN_MS = 30_000", "TURN_MS = 3_600_000")
+	return g
+}
+
+func (g *deployedGame) replace(file, old, new string) {
+	g.t.Helper()
+	text := g.read(file)
+	if !strings.Contains(text, old) {
+		g.t.Fatalf("%s lacks %q", file, old)
+	}
+	g.write(file, strings.Replace(text, old, new, 1))
+}
+
+// list writes deploy.yaml with the machines of some regions. That of iad is reached through sudo.
+func (g *deployedGame) list(more string, regions ...string) {
+	text := "domain: " + serverName + "\nemail: you@example.com\nhosts:\n"
+	for _, region := range regions {
+		user := "root"
+		if region == "iad" {
+			user = "admin"
+		}
+		text += fmt.Sprintf("  - { ssh: %s@%s, region: %s }\n", user, g.world.address(region), region)
+	}
+	g.write("deploy.yaml", text+more+"\n")
+}
+
+// npmRun returns the command for a script, such as "deploy --force".
+func (g *deployedGame) npmRun(script string) *exec.Cmd {
+	name, flags, _ := strings.Cut(script, " ")
+	args := append([]string{"run", name, "--", "--watch", "1s"}, strings.Fields(flags)...)
+	if name == "deploy" {
+		args = append(args, "--package", debianPackage(g.t))
+	}
+	cmd := g.world.developer.Command("npm", args...)
+	cmd.Dir, cmd.Env = g.dir, g.env
+	return cmd
+}
+
+func (g *deployedGame) expect(script string, succeeds bool, messages ...string) string {
+	g.t.Helper()
+	out, err := g.npmRun(script).CombinedOutput()
+	g.said.Write(out)
+	g.t.Logf("npm run %s:\n%s", script, out)
+	if (err == nil) != succeeds {
+		g.t.Fatalf("npm run %s: got %v, want success: %v", script, err, succeeds)
+	}
+	for _, message := range messages {
+		if !strings.Contains(string(out), message) {
+			g.t.Fatalf("npm run %s did not print %q", script, message)
+		}
+	}
+	return string(out)
+}
+
+func (g *deployedGame) succeeds(script string, messages ...string) string {
+	g.t.Helper()
+	return g.expect(script, true, messages...)
+}
+
+// isRejected expects a failure that leaves all machines as they were.
+func (g *deployedGame) isRejected(script string, messages ...string) string {
+	g.t.Helper()
+	before := g.world.describe()
+	out := g.expect(script, false, messages...)
+	if after := g.world.describe(); after != before {
+		g.t.Fatalf("npm run %s changed the machines from\n%s\nto\n%s", script, before, after)
+	}
+	return out
+}
+
+// describe returns each machine's processes, settings and releases.
+func (w *internet) describe() (text string) {
+	for _, region := range []string{"fra", "iad", "syd"} {
+		if s := w.servers[region]; s != nil {
+			text += region + "\n" + s.run(`systemctl show -p Id,MainPID trunkline 'game@*' 'postgresql@*' | sort
+				sha256sum /usr/bin/trunkline /etc/trunkline/trunkline.yaml /etc/game.env /opt/game/page/index.html 2>/dev/null || true
+				ls /opt/game/releases /etc/game 2>/dev/null || true`) + "\n"
+		}
+	}
+	return text
+}
+
+// liveRelease returns the release that all machines serve, and fails unless it is the only one that they run or would start.
+func (w *internet) liveRelease() (name string) {
+	w.t.Helper()
+	for region, s := range w.servers {
+		names := strings.Fields(s.run(`basename "$(dirname "$(readlink /opt/game/page)")"
+			{ systemctl list-units --plain --no-legend 'game@*'; ls /etc/systemd/system/multi-user.target.wants; } | sed -n 's/^game@\([^.]*\).*/\1/p'`))
+		if name == "" {
+			name = names[0]
+		}
+		if want := []string{name, name, name}; fmt.Sprint(names) != fmt.Sprint(want) {
+			w.t.Fatalf("%s serves, runs and enables %q, want %q", region, names, want)
+		}
+	}
+	return name
+}
+
+// match is a match of two players in Sydney.
+type match struct {
+	players [2]harness.StarterWindow
+	id      string
+	discs   int
+}
+
+// startMatch expects the lobby to list a number of running matches.
+func startMatch(t *testing.T, browser *harness.Browser, url string, running int) *match {
+	m := &match{}
+	for i, next := range []string{"Waiting for an opponent", ""} {
+		tab := browser.OpenPrivateWindow(t, url)
+		tab.AllowFailedRequests, tab.AllowHints, tab.ExpectedWarning = true, true, "Room "
+		m.players[i] = harness.StarterWindow{Tab: tab}
+		tab.WaitText("nav", fmt.Sprint("Matches: ", running+i))
+		tab.Click("nav button", "Find me a match")
+		tab.WaitText("h2", next)
+	}
+	m.id = m.players[0].WaitUntil(`location.hash.slice(1)`)
+	m.move()
+	return m
+}
+
+// move plays a disc that wins nothing, and waits until the opponent sees it.
+func (m *match) move() {
+	columns := []int{0, 1, 2, 3, 4, 5, 6, 0, 1, 2, 3, 4, 5, 6, 1, 0, 3, 2, 5, 4}
+	mover := m.players[m.discs%2]
+	mover.WaitText("h2", "Your turn")
+	mover.WaitUntil(`!$(".board button").disabled`)
+	mover.Drop(m.discs, columns[m.discs])
+	m.discs++
+	m.players[m.discs%2].WaitDiscs(m.discs)
+}

@@ -1,0 +1,97 @@
+//go:build e2e
+
+package packages
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+const (
+	zone     = "play.example.com"
+	withZone = "zone: " + zone
+)
+
+// TestDeployedMatchSurvivesEverything is the long version.
+func TestDeployGrowsFromOneHostToThree(t *testing.T) {
+	w := newInternet(t)
+	game, _, match := growToThreeRegions(w)
+	game.checkExposure()
+
+	game.list(withZone, "iad", "fra", "syd")
+	game.isRejected("deploy", w.address("fra")+":7432, but", "npm run deploy -- --move-store")
+	match.move()
+}
+
+// growToThreeRegions deploys a new game to one host, starts a match, and adds two regions and a zone together with a second release.
+func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
+	t, game := w.t, w.newGame()
+	w.boot("fra")
+	game.isRejected("deploy", "deploy.yaml: line 3: set domain")
+	game.list("", "fra")
+	w.publishRecords(game.isRejected("deploy", serverName+" has no A or AAAA record yet", "80/tcp 443/tcp 443/udp"))
+	game.succeeds("deploy", "Play at "+gameURL)
+	first := w.liveRelease()
+	if public := w.servers["fra"].run(`ss -Hlntu | awk '$5 !~ /^(127\.|\[::1\])/ { sub(/.*:/, "", $5); print $5 "/" $1 }' | sort -u | xargs`); public != "22/tcp 443/tcp 443/udp 80/tcp" {
+		t.Errorf("a single host listens on %s", public)
+	}
+
+	browser := w.startBrowser()
+	match := startMatch(t, browser, gameURL, 0)
+
+	w.boot("iad")
+	game.list(withZone, "fra", "iad", "syd")
+	game.isRejected("deploy", w.address("syd")+" (line 6): the SSH connection failed")
+	w.boot("syd")
+	w.publishRecords(game.isRejected("deploy", zone+" has no NS records yet", "53/udp", "7947/tcp 7432/tcp", "single point of failure"))
+	game.succeeds("deploy", "Rolling out")
+	if w.liveRelease() == first {
+		t.Error("the web client for the zone was not released")
+	}
+	match.move()
+
+	if status := w.servers["syd"].run("trunkline status"); !strings.Contains(status, "1 more may fail, or any one region") || !strings.Contains(status, "multi-region") {
+		t.Errorf("the cluster is not ready for the loss of a region:\n%s", status)
+	}
+	answer, err := w.players.Command("dig", "+short", "syd."+zone).CombinedOutput()
+	if got := strings.TrimSpace(string(answer)); err != nil || got != w.address("syd") {
+		t.Errorf("syd.%s resolves to %q, %v", zone, got, err)
+	}
+	return game, browser, match
+}
+
+// checkExposure checks who can reach the database, and where the secrets are.
+func (g *deployedGame) checkExposure() {
+	t, w := g.t, g.world
+	t.Helper()
+	variable := func(name string) string { return w.servers["syd"].run(`. /etc/game.env; echo "$` + name + `"`) }
+	database, err := url.Parse(variable("DATABASE_URL"))
+	harness.Check(t, err)
+	password, _ := database.User.Password()
+	if database.Query().Get("sslmode") != "verify-full" || len(password) < 32 {
+		t.Errorf("the backends use %s", database.Redacted())
+	}
+
+	plain := "postgres://game:" + password + "@" + database.Host + "/game?connect_timeout=3&sslmode="
+	if out, err := w.developer.Command("psql", plain+"require", "-c", "").CombinedOutput(); err == nil {
+		t.Errorf("a computer that is not listed can log in to the database: %s", out)
+	} else {
+		t.Logf("from a computer that is not listed: %s", out)
+	}
+	if out, _ := w.network.Host("syd").Command("psql", plain+"disable", "-c", "").CombinedOutput(); !strings.Contains(string(out), "no encryption") {
+		t.Errorf("a listed host was not rejected for its lack of TLS: %s", out)
+	}
+
+	for region, s := range w.servers {
+		public := g.said.String() + s.run(`cat /proc/[0-9]*/cmdline 2>/dev/null || true; journalctl --no-pager; systemctl show 'game@*'
+			find /opt/game /var/tmp /var/log/postgresql -type f -exec cat {} +; find /etc/game* /etc/trunkline -type f -perm /o=r -exec cat {} +`)
+		for name, secret := range map[string]string{"password": password, "app secret": variable("APP_SECRET"), "invite": "trunkline-invite-"} {
+			if len(secret) < 17 || strings.Contains(public, secret) {
+				t.Errorf("the %s is short, or is in the output, a command line, a log or a public file of %s", name, region)
+			}
+		}
+	}
+}
