@@ -1,5 +1,5 @@
-# Does on macOS and Windows what a new user does: the README's quick start, a new project, and the two commands of docs/build/deploy.md
-# that build. The steps run in bash on macOS, and in PowerShell on Windows. `make quick-start` is the part that CI runs on Linux.
+# Does on macOS and Windows what a new user does: the README's quick start, a new project, and the two builds of
+# `npm run deploy`. The steps run in bash on macOS, and in PowerShell on Windows. `make quick-start` is the part that CI runs on Linux.
 name: Quick start
 on:
   push: {branches: [main]}
@@ -20,6 +20,8 @@ jobs:
         with: {go-version-file: go.mod} # the oldest Go that it accepts
       - uses: actions/setup-node@v6
         with: {node-version: 24}
+      - if: runner.os == 'macOS'
+        run: for n in 2 3 4 5; do sudo ifconfig lo0 alias 127.0.0.$n; done
       - run: node --test test/quick-start.test.js
       # Each command is a step, because PowerShell goes on after a program has failed.
       - run: go run ./cmd/trunkline new ../my-game
