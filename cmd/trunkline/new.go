@@ -39,9 +39,9 @@ func (c *newCommand) Run(w *cli) error {
 		if err := starter.CopyProgram(dir); err != nil {
 			w.warn(fmt.Sprintf("cannot copy this program into the project, so 'npm run dev' needs trunkline in PATH: %v", err))
 		}
-	}
-	if err := starter.RecordClone(dir); err != nil {
-		w.warn(fmt.Sprintf("cannot record the path of this clone, so 'npm run deploy' needs --package: %v", err))
+		if err := starter.RecordClone(dir); err != nil {
+			w.warn(fmt.Sprintf("cannot record the path of this clone, so 'npm run deploy' needs --package: %v", err))
+		}
 	}
 
 	_, err := fmt.Fprintf(w.stdout, `Wrote a game with a lobby to %s. To play it, with Node 20.19 or later:
