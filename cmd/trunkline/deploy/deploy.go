@@ -33,7 +33,7 @@ import (
 
 // Config describes one deploy or rollback.
 type Config struct {
-	File        string // the path of deploy.yaml, which is in the project's directory
+	File        string // the path of deploy.yaml, in the project's directory; deploy.env has the same base name
 	DatabaseURL string // from the environment; it takes precedence over deploy.env
 	Package     string // a Debian package, or a clone to build it from
 

@@ -26,34 +26,33 @@ const (
 	SwitchStore                    // use the new location, which already has the rooms
 )
 
-const (
-	variablesFile = "deploy.env"
-	minSecret     = 22 // as for 'trunkline apps create'
-)
+// minSecret is the length that 'trunkline apps create' requires.
+const minSecret = 22
 
 // appID is that of 'trunkline dev', which a web client uses by default. On the hosts, the app has another secret.
 var appID = wire.AppIDOf("dev-secret").String()
 
 // environment provides what the backends need: the app, the store, and their variables.
 type environment struct {
+	path      string        // of deploy.env
 	variables variables     // the user's, and from check on the app's secret
 	database  *database     // nil until check, unless the user has one
 	former    storeLocation // with a nil host unless the store's location changes
 }
 
 func readEnvironment(cfg Config) (*environment, error) {
-	project := filepath.Dir(cfg.File)
-	v, err := readVariables(filepath.Join(project, variablesFile))
+	path := strings.TrimSuffix(cfg.File, filepath.Ext(cfg.File)) + ".env"
+	v, err := readVariables(path)
 	if err != nil {
 		return nil, err
 	}
 	if secret := v["APP_SECRET"]; secret != "" && len(secret) < minSecret || strings.HasPrefix(secret, "$") {
-		return nil, fmt.Errorf("%s: APP_SECRET needs at least %d random characters; remove it to have one generated", variablesFile, minSecret)
+		return nil, fmt.Errorf("%s: APP_SECRET needs at least %d random characters; remove it to have one generated", path, minSecret)
 	}
 
-	e := &environment{variables: v}
+	e := &environment{path: path, variables: v}
 	if text := cmp.Or(usertext.Trim(cfg.DatabaseURL), v["DATABASE_URL"]); text != "" {
-		e.database, err = userDatabase(text, project)
+		e.database, err = userDatabase(text, filepath.Dir(path))
 	}
 	return e, err
 }
@@ -120,7 +119,7 @@ func (e *environment) findSecret(f *fleet) error {
 	exists, err := hasApp(running)
 	if err == nil && exists {
 		err = fmt.Errorf("the cluster already has the app %.12s, and no host has its secret; if it is this game, set APP_SECRET in %s. "+
-			"'trunkline apps secret add %.12[1]s' on a host prints a new one", appID, variablesFile)
+			"'trunkline apps secret add %.12[1]s' on a host prints a new one", appID, e.path)
 	}
 	return err
 }

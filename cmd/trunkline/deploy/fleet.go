@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -67,6 +68,18 @@ func (f *fleet) each(step func(*host) error) error {
 		steps.Go(func() { errs[i] = step(h) })
 	}
 	steps.Wait()
+
+	// A long error, such as a backend's log, appears once.
+	seen := map[string]*host{}
+	for i, err := range errs {
+		if cause := errors.Unwrap(err); cause != nil && strings.Contains(cause.Error(), "\n") {
+			if first := seen[cause.Error()]; first != nil {
+				errs[i] = f.hosts[i].wrap(fmt.Errorf("the same error as on %s", first))
+			} else {
+				seen[cause.Error()] = f.hosts[i]
+			}
+		}
+	}
 	return errors.Join(errs...)
 }
 

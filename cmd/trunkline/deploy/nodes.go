@@ -95,7 +95,7 @@ func (h *host) readConfig() error {
 
 // converge joins the new nodes, restarts those whose settings must change, and waits for the certificates.
 func (n *nodes) converge(ctx context.Context) error {
-	role := nodeRole{file: n.file, names: n.file.certificateNames(), isClustered: len(n.hosts) > 1 || len(n.cluster().Nodes) > 1}
+	role := nodeRole{file: n.file, names: n.file.certificateNames(), isClustered: len(n.hosts) > 1}
 	if len(n.hosts) > 1 && n.first(func(h *host) bool { return !h.isMember }) != nil {
 		// New names wait until all nodes are running, because Let's Encrypt may contact any of them.
 		early, current := role, n.seed().config.list("acme-domain")

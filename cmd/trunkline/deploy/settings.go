@@ -126,7 +126,7 @@ func (r nodeRole) settingsFor(h *host) settings {
 	} else {
 		s["public-url"] = "https://" + r.file.domain // or clients would probe addresses that no certificate names
 	}
-	if r.isClustered {
+	if r.isClustered || h.config.block.hasAny("node-addr") { // its peers may only be unlisted
 		s["advertise-addr"] = h.address
 		s["gossip-addr"], s["node-addr"] = netip.AddrPortFrom(h.local, gossipPort), netip.AddrPortFrom(h.local, nodePort)
 	}
