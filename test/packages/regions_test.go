@@ -87,7 +87,8 @@ func (g *deployedGame) checkExposure() {
 
 	for region, s := range w.servers {
 		public := g.said.String() + s.run(`cat /proc/[0-9]*/cmdline 2>/dev/null || true; journalctl --no-pager; systemctl show 'game@*'
-			find /opt/game /var/tmp /var/log/postgresql -type f -exec cat {} +; find /etc/game* /etc/trunkline -type f -perm /o=r -exec cat {} +`)
+			if ls -d /var/tmp/game-deploy.*; then exit 1; fi
+			find /opt/game /var/log/postgresql -type f -exec cat {} +; find /etc/game* /etc/trunkline -type f -perm /o=r -exec cat {} +`)
 		for name, secret := range map[string]string{"password": password, "app secret": variable("APP_SECRET"), "invite": "trunkline-invite-"} {
 			if len(secret) < 17 || strings.Contains(public, secret) {
 				t.Errorf("the %s is short, or is in the output, a command line, a log or a public file of %s", name, region)
