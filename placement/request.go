@@ -62,7 +62,7 @@ type Placed struct {
 type PlaceRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
-	Region  string // the region of the node that asks
+	Region  string // the region of the node that asks, or the one that a post names
 	Home    string // the region that a client names as the room's home, if any
 	Asker   Asker
 	Avoid   wire.BackendID

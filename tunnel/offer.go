@@ -8,8 +8,8 @@ import (
 
 // These are the wire.MoreFeatures that a node and a backend list in their Offer frames.
 const (
-	nodeOffer    = wire.MoreRetries | wire.MoreFetch
-	backendOffer = wire.MoreRetries | wire.MoreFetch
+	nodeOffer    = wire.MoreRetries | wire.MoreFetch | wire.MorePostRegions
+	backendOffer = wire.MoreRetries | wire.MoreFetch | wire.MorePostRegions
 )
 
 func offerFrame(features wire.MoreFeatures) *wire.Frame {

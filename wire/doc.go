@@ -211,13 +211,15 @@
 // makes one POST request to the target, with RequestWake, RequestServer and the batch as its body. A backend that does not support posts
 // treats that as a wake, and answers 204. O answers each frame once, at the latest after 30 seconds. A name has a u8 length.
 //
-//	PostRequest  │ [0 u8, retries u8, sender's kind] │ target's name │ PostBatch │
+//	PostRequest  │ [0 u8, 2 u8, region] │ [0 u8, retries u8, sender's kind] │ target's name │ PostBatch │
 //	PostResult   │ status u16 │ code u16 │ PostAnswer, or a reason │
 //	PostBatch    │ sender u64 │ sender's name │ (epoch u64, counter u64, Unix ms u64, length u32, data) ... │
 //	PostAnswer   │ finished u32 │ outcome u8 │ detail │
 //
-// The part in brackets needs MoreRetries, and reaches the target as two headers. If the handler has thrown for the first post of a batch
-// whose sender retries, the target answers with status 500. A target that refuses its load may first answer the batches that wait.
+// The region needs MorePostRegions. If the target needs a backend, O places it as if the request came from that region.
+//
+// The second part in brackets needs MoreRetries, and reaches the target as two headers. If the handler has thrown for the first post of a
+// batch whose sender retries, the target answers with status 500. A target that refuses its load may first answer the batches that wait.
 //
 // A GET request with RequestWake and the target /waiting asks a room for its [Waiting]. With /waiting/COUNTER/NAME, it makes the room
 // give up its posts up to that counter, to the room with that name in hexadecimal digits.

@@ -96,6 +96,8 @@ const (
 	MoreRetries MoreFeatures = 1 << 0
 	// MoreFetch allows the frame Fetch, with which a room sends a request to another room through its tunnel.
 	MoreFetch MoreFeatures = 1 << 1
+	// MorePostRegions allows PostRequest.Region.
+	MorePostRegions MoreFeatures = 1 << 2
 )
 
 // Append appends the feature bits to dst as the payload of an Offer frame, in as few bytes as they need. The lowest bits come first, so

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/trunkline-edge/trunkline/wire/unpack"
@@ -12,7 +13,7 @@ const (
 	// MaxPost is the size limit of one post's data.
 	MaxPost = 32 << 10
 	// MaxPostPayload is the size limit of a Post frame's payload. It has space for a post of MaxPost bytes between the longest names.
-	MaxPostPayload = MaxPost + 256
+	MaxPostPayload = MaxPost + 320
 	// MaxPostAnswer is the size limit of PostResult.Body.
 	MaxPostAnswer = 4 + 1 + MaxReason
 )
@@ -32,7 +33,12 @@ type PostRequest struct {
 	Batch  []byte // an encoded PostBatch, which the node does not read
 
 	Sender *PostSender // requires MoreRetries, and is omitted if nil
+	Region string      // where to open the target, at most MaxRegion bytes; requires MorePostRegions, and is omitted if empty
 }
+
+// An optional part of a PostRequest starts with a length that no target's name has, and then a tag. The tags 0 and 1 mean a PostSender,
+// and are its Retries.
+const optionalPart, tagRegion = 0, 2
 
 // PostSender describes the room that sends a batch of posts: its kind, and whether it retries a post whose handler has thrown.
 type PostSender struct {
@@ -71,23 +77,35 @@ func PostSenderOf(head *RequestHead) *PostSender {
 	return &PostSender{Kind: string(kind), Retries: head.Headers.Get(headerRetries) != nil}
 }
 
-// Append appends the payload of a backend's Post frame to dst: the sender's retries and kind if set, the target's name and the batch.
+// Append appends the payload of a backend's Post frame to dst: the region and the sender if set, the target's name and the batch.
 func (q *PostRequest) Append(dst []byte) []byte {
+	if q.Region != "" {
+		dst = appendName(append(dst, optionalPart, tagRegion), q.Region)
+	}
 	if q.Sender != nil {
 		var retries byte
 		if q.Sender.Retries {
 			retries = 1
 		}
-		dst = appendName(append(dst, 0, retries), q.Sender.Kind) // no target's name has the length 0
+		dst = appendName(append(dst, optionalPart, retries), q.Sender.Kind)
 	}
 	return append(appendName(dst, q.Target), q.Batch...)
 }
 
-// Decode parses the payload of a backend's Post frame: the optional sender, the target's name and the batch. It fails for an invalid sender
-// or name, and for an empty batch. Batch aliases p.
+// Decode parses the payload of a backend's Post frame: the optional region and sender, the target's name and the batch. It fails for an
+// invalid sender or name, an oversized region and an empty batch. Batch aliases p.
 func (q *PostRequest) Decode(p []byte) error {
 	r := unpack.Reader{Rest: p}
-	*q = PostRequest{Target: string(r.Field8())}
+	*q = PostRequest{}
+	if bytes.HasPrefix(p, []byte{optionalPart, tagRegion}) {
+		r.Take(2)
+		q.Region = string(r.Field8())
+		if q.Region == "" || len(q.Region) > MaxRegion {
+			return ErrField
+		}
+	}
+
+	q.Target = string(r.Field8())
 	if q.Target == "" && len(r.Rest) > 1 {
 		retries := r.U8()
 		kind := r.Field8()

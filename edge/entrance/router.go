@@ -44,6 +44,8 @@ type JoinRequest struct {
 	VersionInQuery bool
 
 	Home string // the region that the client names as the room's home, or empty
+	// PostRegion is the region in which a post opens the room, or empty. Unlike Home, it never changes a home that the room has.
+	PostRegion string
 
 	// The fields below describe the room's name, the user and the connection, and are passed to native backends.
 

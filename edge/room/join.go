@@ -35,8 +35,9 @@ const ReasonOtherStore = "No backend has the room's store; correct the backends'
 // newcomer is a joining session or request that is queued on its room until the room has a ready path to a backend.
 type newcomer struct {
 	*caller
-	home  string // the region that the client has named
-	enter func() // adds the caller to its room, and opens its channel
+	home       string // the region that the client has named
+	postRegion string // the region that a post has named
+	enter      func() // adds the caller to its room, and opens its channel
 }
 
 // Join adds a client to its room, and returns its new session or the reason for a refusal. It waits up to Config.BackendWait for a backend,
@@ -51,7 +52,7 @@ func (g *Registry) Join(ctx context.Context, q *entrance.JoinRequest) (entrance.
 
 	start := time.Now()
 	stats := &g.env.Stats
-	refusal := g.joinRoom(ctx, newcomer{&s.caller, q.Home, s.enter}, q)
+	refusal := g.joinRoom(ctx, newcomer{caller: &s.caller, home: q.Home, enter: s.enter}, q)
 	if refusal != nil {
 		stats.JoinsRefused.Add(1)
 		return nil, refusal
@@ -74,7 +75,7 @@ func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to e
 	q := &Request{responder: to, fate: join.Fate}
 	g.describe(&q.caller, join)
 	q.output.To = to
-	refusal := g.joinRoom(ctx, newcomer{&q.caller, join.Home, q.enter}, join)
+	refusal := g.joinRoom(ctx, newcomer{caller: &q.caller, home: join.Home, postRegion: join.PostRegion, enter: q.enter}, join)
 	if refusal != nil {
 		return nil, refusal
 	}

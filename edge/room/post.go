@@ -40,7 +40,7 @@ func NewPost(sender Key, q wire.PostRequest) (*Post, error) {
 	client := wire.ClientID(binary.BigEndian.AppendUint64([]byte("posts of"), uint64(sender.ID)))
 	head := q.Head()
 	return &Post{batch: bytes.Clone(q.Batch), join: entrance.JoinRequest{
-		App: sender.App, Room: target.ID(), RoomName: target.Name(), Client: client,
+		App: sender.App, Room: target.ID(), RoomName: target.Name(), Client: client, PostRegion: q.Region,
 		Transport: wire.HTTPTransport, Request: head.Append(nil), Fate: new(delivery.Request),
 	}}, nil
 }

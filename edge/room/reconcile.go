@@ -173,7 +173,7 @@ func (r *Room) hasOnlyNeedlessWakes() bool {
 	return !hasReminder
 }
 
-// placeRequest returns the request to place the room. It has this node's region and, from the clients that wait on this node, the required
+// placeRequest returns the request to place the room. It has a post's region or else this node's and, from the clients that wait on this node, the required
 // version, the home that one has named, and whether they are returning players, new ones or only requests.
 func (r *Room) placeRequest() placement.PlaceRequest {
 	q := placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, Version: r.versionToPlace(), KeepRemoved: true}
@@ -184,7 +184,20 @@ func (r *Room) placeRequest() placement.PlaceRequest {
 		q.Home = cmp.Or(q.Home, placement.FoldRegion(n.home))
 		q.Asker = max(q.Asker, askerOf(n.caller))
 	}
+	if q.Asker != placement.ReturningPlayer {
+		q.Region = cmp.Or(r.postRegion(), q.Region)
+	}
 	return q
+}
+
+// postRegion returns the first region that a waiting post names, or "". It skips unknown regions, from which no backend has a distance.
+func (r *Room) postRegion() string {
+	for _, n := range r.joining {
+		if region := placement.FoldRegion(n.postRegion); region != "" && r.env.Table.HasRegion(r.App, region) {
+			return region
+		}
+	}
+	return ""
 }
 
 func askerOf(c *caller) placement.Asker {
