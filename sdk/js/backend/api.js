@@ -9,7 +9,7 @@ import { Ticker } from "./room/ticker.js";
 /** @import { RoomState } from "./room/room.js" */
 /** @import { SessionState } from "./sessions/session.js" */
 
-const BROADCAST_OPTIONS = ["except", "unreliable"], SEND_OPTIONS = ["unreliable"];
+const BROADCAST_OPTIONS = ["except", "unreliable"], SEND_OPTIONS = ["unreliable"], POST_OPTIONS = ["region"];
 
 /**
  * A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend.
@@ -68,15 +68,18 @@ export class Room {
    * many posts are unsent. The handler `postFailed` learns of a post that is given up later.
    * @param {string} target the name or ID of a room of the same app, which is loaded if necessary
    * @param {Data} data
+   * @param {{ region?: string }} [options] `region`, such as a `session.region`, is where the post opens a new target. A room that is
+   *   running or has a home stays where it is. An empty or unknown region means the region of this backend's node
    */
-  post(target, data) {
-    this.#state.posts.post(target, data);
+  post(target, data, options = {}) {
+    warnUnknownKeys("post", options, POST_OPTIONS);
+    this.#state.posts.post(target, data, options?.region);
   }
 
   /**
    * Throws what `post` would throw for one of these posts after the earlier ones, but posts nothing. After the check, the same handler
    * can make all of them.
-   * @param {{ target: string, data: Data }[]} posts
+   * @param {{ target: string, data: Data, region?: string }[]} posts
    */
   checkPosts(posts) {
     this.#state.posts.check(posts);
@@ -207,6 +210,14 @@ export class Session {
   /** Whether the client has a connection. It is true from `join` or `reconnect` until `disconnect` or `leave`. */
   get connected() {
     return this.#state.connected;
+  }
+
+  /**
+   * The region of the node that the client is connected to, or "" if it is unknown. It changes when the client resumes at a node in
+   * another region. It does not depend on where the room runs, or on the client's `region` option.
+   */
+  get region() {
+    return this.info.region;
   }
 
   /** The current round-trip time to the client's node in milliseconds. It is `info.rtt` until the node has measured it. */

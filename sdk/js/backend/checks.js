@@ -3,6 +3,9 @@
 /** The default and the largest size limit of a message, in bytes. */
 export const MAX_MESSAGE = 15 << 20;
 
+/** The size limit of a region's name, in bytes. */
+export const MAX_REGION = 64;
+
 const MAX_REASON = 123, MAX_WARNINGS = 100;
 
 /**
@@ -34,6 +37,12 @@ export function checkText(field, value, min, max) {
   const bytes = Buffer.from(value);
   if (bytes.length < min || bytes.length > max) throw new RangeError(`${field} must be ${min} to ${max} bytes, got ${bytes.length}`);
   return bytes;
+}
+
+/** Throws unless a region is empty, or is up to 64 bytes of printable text. @param {string} field @param {string} region */
+export function checkRegion(field, region) {
+  checkText(field, region, 0, MAX_REGION);
+  if (/(?! )[\p{C}\p{Z}]/u.test(region)) throw new TypeError(`${field} must be printable text, such as "fra"`);
 }
 
 /** @param {string} kind @param {object} object @param {string[]} known */

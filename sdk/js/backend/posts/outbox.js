@@ -42,11 +42,11 @@ export class Outbox {
 
   /**
    * Adds a post to the outbox, with the next counter and the current time. The caller must have checked that there is space.
-   * @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch
+   * @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch @param {string} [region]
    */
-  add(target, data, epoch) {
+  add(target, data, epoch, region) {
     this.#lastCounter++;
-    this.#posts.add({ epoch, counter: this.#lastCounter, time: Date.now(), target, data });
+    this.#posts.add({ epoch, counter: this.#lastCounter, time: Date.now(), target, data, ...region && { region } });
     this.#bytes += data.length;
     this.#snapshot = undefined;
   }

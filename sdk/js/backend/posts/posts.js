@@ -5,7 +5,7 @@ import { encodeReason } from "../checks.js";
 
 /** @typedef {{ epoch: bigint, counter: number }} PostNumber orders the posts of one room, also across its deletions */
 /** @typedef {PostNumber & { time: number, data: Buffer }} BatchedPost `time` is when the room has made it, in Unix milliseconds */
-/** @typedef {BatchedPost & { target: string }} Post a post that its target has yet to confirm */
+/** @typedef {BatchedPost & { target: string, region?: string }} Post a post that its target has yet to confirm */
 /** @typedef {{ sender: bigint, name: string, posts: BatchedPost[] }} Batch the body of the request that carries posts to their target */
 /** @typedef {{ kind: string, retries: boolean }} SenderInfo `retries` asks for another try of a post whose handler has thrown, and not for FAILED */
 /**
@@ -24,6 +24,8 @@ export const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
 /** The latest time that a stored post or sender may have, in Unix milliseconds: the end of the year 9999. */
 const MAX_TIME = 253_402_300_799_999;
 const MAX_DETAIL = 123;
+/** An optional part of a Post frame starts with a length that no target's name has. The tags 0 and 1 then mean the sender info. */
+const OPTIONAL_PART = 0, REGION_TAG = 2;
 /** The HTTP status with which a target says that its handler has thrown for the first post of a batch. */
 export const HANDLER_FAILED = 500;
 
@@ -143,14 +145,20 @@ function unpack(bytes, read) {
 const haveRisingNumbers = (posts) => posts.every((post, i) => post.counter > 0 && (i === 0 || isAfter(post, posts[i - 1])));
 
 /**
- * Encodes the payload of a Post frame: the optional sender info, the target's name, the sender's ID and name, and the batch's posts.
- * @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES
+ * Encodes the payload of a Post frame: the optional region and sender info, the target's name, the sender's ID and name, and the posts.
+ * @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES @param {string} [region] needs MORE_POST_REGIONS
  */
-export function encodePostRequest(target, { sender, name, posts }, info) {
-  const headSize = (info ? 3 + info.kind.length : 0) + 1 + Buffer.byteLength(target) + batchHeadSize(name);
+export function encodePostRequest(target, { sender, name, posts }, info, region) {
+  const optionalSize = (region ? 3 + Buffer.byteLength(region) : 0) + (info ? 3 + info.kind.length : 0);
+  const headSize = optionalSize + 1 + Buffer.byteLength(target) + batchHeadSize(name);
   const out = new Packer(posts.reduce((size, post) => size + batchedSize(post), headSize));
+  if (region) {
+    out.u8(OPTIONAL_PART);
+    out.u8(REGION_TAG);
+    out.name(region);
+  }
   if (info) {
-    out.u8(0); // no target's name has this length
+    out.u8(OPTIONAL_PART);
     out.u8(Number(info.retries));
     out.name(info.kind);
   }

@@ -45,6 +45,11 @@ export class PostQueue {
     return this.posts.slice(0, count);
   }
 
+  /** The region in which the next try opens the target: the first that one of the posts names. */
+  get region() {
+    return this.posts.find((post) => post.region)?.region;
+  }
+
   /** @param {Post[]} batch */
   noteUnanswered(batch) {
     this.#lastUnanswered = Math.max(this.#lastUnanswered, batch[batch.length - 1].counter);

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FEATURE_POSTS, MORE_RETRIES, POST } from "../tunnel/bodies.js";
-import { checkMessage, checkText } from "../checks.js";
+import { FEATURE_POSTS, MORE_POST_REGIONS, MORE_RETRIES, POST } from "../tunnel/bodies.js";
+import { checkMessage, checkRegion, checkText } from "../checks.js";
 import { mustLeave } from "../room/deletion.js";
 import { isId } from "../store/inspect.js";
 import { UNKNOWN_KIND_REASON } from "../room/kinds.js";
@@ -50,11 +50,12 @@ const isSlow = ({ began }) => performance.now() - began >= SLOW_TRY_MS;
 const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(app).update(name).digest().readBigUInt64BE().toString(36);
 
 /**
- * Returns a post's data as bytes. It throws if the target's name or the data is invalid, or the data exceeds 32 KiB.
+ * Returns a post's data as bytes. It throws if the target's name, the data or the region is invalid, or the data exceeds 32 KiB.
  * @param {string} target @param {Data} data
  */
-function checkPost(target, data) {
+function checkPost(target, data, region = "") {
   checkText("the target of a post", target, 1, MAX_TARGET);
+  checkRegion("the region of a post", region);
   const bytes = checkMessage(data, Infinity, "the data of a post");
   if (bytes.length > MAX_POST) throw new RangeError(`a post of ${bytes.length} bytes exceeds the limit of 32 KiB: send it in parts`);
   return bytes;
@@ -182,22 +183,22 @@ export class PostSender {
 
   /**
    * Throws unless the room can make all of these posts: each must be valid, the room able to post, and its outbox must have space for all.
-   * @param {{ target: string, data: Data }[]} posts
+   * @param {{ target: string, data: Data, region?: string }[]} posts
    */
   check(posts) {
-    const sizes = posts.map(({ target, data }) => checkPost(target, data).length);
+    const sizes = posts.map(({ target, data, region }) => checkPost(target, data, region).length);
     if (posts.length) this.#requireStore().outbox.checkSpace(posts.length, sizes.reduce((sum, size) => sum + size));
   }
 
   /**
    * Adds a copy of a post to the outbox for the room's next checkpoint, and arranges for the room's reminder. It throws if the post is
    * invalid, the room cannot post, or the outbox is full.
-   * @param {string} target @param {Data} data
+   * @param {string} target @param {Data} data @param {string} [region]
    */
-  post(target, data) {
-    const bytes = checkPost(target, data), stored = this.#requireStore();
+  post(target, data, region) {
+    const bytes = checkPost(target, data, region), stored = this.#requireStore();
     stored.outbox.checkSpace(1, bytes.length);
-    stored.outbox.add(target, Buffer.from(bytes), this.#room.epoch);
+    stored.outbox.add(target, Buffer.from(bytes), this.#room.epoch, region);
     stored.changed();
     this.#room.expiry.posted();
     this.#pinAfterHandler(stored);
@@ -362,6 +363,7 @@ export class PostSender {
 
     const retries = Boolean(this.#router.limits.retryPosts) || this.outlivesRoom || !kind.has("postFailed");
     const info = uplink.tunnel.moreFeatures & MORE_RETRIES ? { kind: this.senderKind, retries } : undefined;
+    const region = uplink.tunnel.moreFeatures & MORE_POST_REGIONS ? queue.region : undefined;
 
     lastTry++;
     const id = lastTry, timeout = setTimeout(() => {
@@ -370,7 +372,7 @@ export class PostSender {
     }, TIMEOUT_MS).unref();
 
     this.#tries.set(id, { queue, batch, retries, began: performance.now(), timeout });
-    uplink.send({ type: POST, seq: id, room: sender, epoch, payload: encodePostRequest(batch[0].target, { sender, name, posts: batch }, info) });
+    uplink.send({ type: POST, seq: id, room: sender, epoch, payload: encodePostRequest(batch[0].target, { sender, name, posts: batch }, info, region) });
   }
 
   /** @param {number} id */

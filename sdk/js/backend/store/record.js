@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { decodeOutbox, decodeSenders, encodeOutbox, encodeSenders } from "../posts/posts.js";
+import { cutPostRegions, encodePostRegions } from "./post-regions.js";
 /** @import { Message, State } from "./store.js" */
 
 /** @typedef {{ time: number, retries: number }} Alarm a time in Unix milliseconds, and the number of failed runs of its handler */
@@ -139,7 +140,8 @@ export function encodeRecord(kind, epoch, base, state) {
   header.writeBigUInt64BE(epoch, 5);
   header.writeBigUInt64BE(BigInt(base), 13);
 
-  for (const list of [handled, [...failed, ...encodeConnected(connected, epoch)]]) {
+  // The regions come first, because an older SDK drops the first entries when the list of failed messages is full.
+  for (const list of [handled, [...encodePostRegions(state.outbox), ...failed, ...encodeConnected(connected, epoch)]]) {
     const count = Buffer.alloc(4);
     count.writeUInt32BE(list.length);
     parts.push(count);
@@ -185,10 +187,12 @@ export function decodeRecord(data, folder) {
     }
   }
 
+  /** @type {{ sections: State, end: number } | undefined} */
   const middle = magic === MAGIC_SECTIONS ? decodeSections(body, at, folder) : { sections: {}, end: at };
   if (!middle || middle.end > body.length || kind !== SEAL && kind !== STATE) return;
 
-  const epoch = body.readBigUInt64BE(5), [handled, failed] = lists, connected = cutConnected(failed, epoch);
+  const epoch = body.readBigUInt64BE(5), [handled, entries] = lists;
+  const failed = cutPostRegions(entries, middle.sections.outbox), connected = cutConnected(failed, epoch);
   const state = { ...middle.sections, content: body.subarray(middle.end), handled, failed, ...connected && { connected } };
   return { kind, epoch, base: Number(body.readBigUInt64BE(13)), state };
 }

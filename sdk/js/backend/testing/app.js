@@ -1,7 +1,7 @@
 // The entry to the test kit. docs/build/testing.md is its manual, and sdk/sdktest its twin.
 
 import { randomUUID } from "node:crypto";
-import { checkInteger, checkText } from "../checks.js";
+import { checkInteger, checkKeys, checkRegion, checkText } from "../checks.js";
 import { TOKEN_SECONDS, fetchRoom, roomURL } from "../requests/fetch.js";
 import { ACTION_HEADER, TestBackend, memoryBucket } from "./backend.js";
 import { Journal, quote } from "./journal.js";
@@ -182,14 +182,23 @@ export class TestApp {
     this.failures = stage.journal.failures;
   }
 
+  /** The posts that the app's rooms have committed so far, oldest first. Call `awaitPosts` first, to include all that were made. */
+  get posts() {
+    return this.#stage.posts.committed.map(({ target, data, region = "" }) => ({ target, data: Buffer.from(data), region }));
+  }
+
   /**
    * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
    * @param {string} room @param {User} user
+   * @param {{ region?: string }} [options] `region` becomes the `session.region`, as if the player's node were there. The default is "local"
    */
-  async join(room, user) {
+  async join(room, user, options = {}) {
     const { ports, roster } = this.#stage;
     checkText("room", room, 1, 64);
-    const address = { port: ports.tcp, app: appOf(this.access.secret), room, token: this.#token(user) };
+    checkKeys("option", options, ["region"]);
+    const { region } = options;
+    if (region !== undefined) checkRegion("region", region);
+    const address = { port: ports.tcp, app: appOf(this.access.secret), room, token: this.#token(user), region };
     const player = new Player(typeof user === "string" ? user : user.user, address, { journal: this.#journal, roster, format: this.#format });
     await player.reconnect();
     return player;

@@ -78,7 +78,7 @@ export class TestBackend {
     this.#posts = posts;
     this.#manualTicks = manualTicks;
     this.#onAlarm = onAlarm;
-    this.#relay = new Relay(port, () => journal.changed());
+    this.#relay = new Relay(port, roster.regions, () => journal.changed());
   }
 
   /** Whether at least one set of handlers has `save`. One suffices, so that `serve` gets a store, and its error names a kind without it. */

@@ -4,6 +4,7 @@ import { FRAGMENT } from "../codec.js";
 import { MAX_MESSAGE, checkKeys, checkMessage } from "../checks.js";
 import { quote } from "./journal.js";
 import { Markers } from "./markers.js";
+import { PlayerRegions } from "./regions.js";
 import { ClientSession } from "./session.js";
 /** @import { CloseError, Data } from "../checks.js" */
 /** @import { Journal } from "./journal.js" */
@@ -30,6 +31,7 @@ const show = (data) => isUtf8(data) ? quote(String(data)) : inspect(data);
 /** The players of one test. It knows when the backend has caught up with their connections. */
 export class Roster {
   markers = new Markers();
+  regions = new PlayerRegions();
   /** @type {{ user: string, session: ClientSession }[]} */
   #players = [];
   #connectedUsers;
@@ -118,6 +120,7 @@ export class Player {
       changed: () => journal.changed(),
     }, roster.markers);
     roster.add(user, this.#session);
+    if (address.region !== undefined) roster.regions.set(this.#session.id, address.region);
   }
 
   /** All messages that the player has received, including those that `next` has returned or skipped. @returns {any[]} */

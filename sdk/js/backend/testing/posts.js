@@ -2,6 +2,7 @@ import { realSleep } from "./timers.js";
 import { postSenders } from "../posts/sender.js";
 import { SEAL, decodeRecord } from "../store/record.js";
 /** @import { Room } from "../api.js" */
+/** @import { Post } from "../posts/posts.js" */
 /** @import { Journal } from "./journal.js" */
 
 const POLL_MS = 2;
@@ -10,6 +11,10 @@ const POLL_MS = 2;
 export class PostWatch {
   /** The rooms of the running backend that the user's code has seen. @type {Set<Room>} */
   rooms = new Set();
+  /** Each post that has reached the store, once. @type {Post[]} */
+  committed = [];
+  /** The counter of each folder's newest post in `committed`. @type {Map<string, number>} */
+  #lastCounters = new Map();
   /** The store's folders whose newest state or tombstone has unsent posts. @type {Set<string>} */
   #folders = new Set();
 
@@ -21,8 +26,15 @@ export class PostWatch {
   created(folder, name, data) {
     const record = /^\d+$/.test(name) ? decodeRecord(data, folder) : undefined;
     if (!record || record.kind === SEAL && record.base) return;
-    if (record.state.outbox?.posts.length) this.#folders.add(folder);
+    const posts = record.state.outbox?.posts ?? [];
+    if (posts.length) this.#folders.add(folder);
     else this.#folders.delete(folder);
+
+    for (const post of posts) {
+      if (post.counter <= (this.#lastCounters.get(folder) ?? 0)) continue;
+      this.#lastCounters.set(folder, post.counter);
+      this.committed.push(post);
+    }
   }
 
   /**

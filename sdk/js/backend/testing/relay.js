@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { HOST } from "./node.js";
 /** @import { AddressInfo, Socket } from "node:net" */
+/** @import { PlayerRegions } from "./regions.js" */
 
 /** A local TCP proxy that carries a test backend's tunnel to the node, and counts the backend's data, until it is cut to fake a crash. */
 export class Relay {
@@ -12,8 +13,8 @@ export class Relay {
   #sockets = new Set();
   #isCut = false;
 
-  /** @param {number} port the node's tunnel port @param {() => void} onRead */
-  constructor(port, onRead) {
+  /** @param {number} port the node's tunnel port @param {PlayerRegions} regions @param {() => void} onRead */
+  constructor(port, regions, onRead) {
     this.#server = createServer({ noDelay: true }, (backend) => {
       if (this.#isCut) return void backend.destroy();
       const node = connect({ port, host: HOST, noDelay: true });
@@ -23,7 +24,7 @@ export class Relay {
         socket.on("close", () => [backend, node].forEach((each) => each.destroy()));
       }
 
-      backend.pipe(node).pipe(backend);
+      backend.pipe(node).pipe(regions.rewriter()).pipe(backend);
       backend.on("data", () => {
         this.reads++;
         onRead();

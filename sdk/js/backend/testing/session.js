@@ -14,7 +14,7 @@ import { HOST } from "./node.js";
 /** @import { Markers } from "./markers.js" */
 /** @import { PlayerEvents } from "./player.js" */
 
-/** @typedef {{ port: number, app: string, room: string, token: string }} Address */
+/** @typedef {{ port: number, app: string, room: string, token: string, region?: string }} Address */
 /** @typedef {PlayerEvents & { note(event: string): void, changed(): void }} SessionEvents */
 
 /** The interval of heartbeats, which are needed because a node closes a connection that stays silent. */
@@ -30,11 +30,11 @@ export class ClientSession {
   completed = 0;
   /** The number of the latest marker that has arrived. */
   marker = 0;
+  id = randomBytes(16);
 
   #address;
   #events;
   #markers;
-  #id = randomBytes(16);
   /** @type {Socket | undefined} */
   #socket;
   #joined = false;
@@ -83,7 +83,7 @@ export class ClientSession {
 
     socket.write(HELLO);
     this.#write({
-      type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Buffer.from(app, "hex"), client: this.#id, name: Buffer.from(room),
+      type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Buffer.from(app, "hex"), client: this.id, name: Buffer.from(room),
       token: Buffer.from(token), next: this.#kept[0]?.seq ?? this.#lastSent + 1, seen: this.#lastReceived,
     });
   }

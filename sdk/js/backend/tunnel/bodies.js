@@ -60,14 +60,17 @@ export const MORE_RETRIES = 1;
 /** The frame that carries a request to another room and its response, and the further feature that allows the frame. */
 export const FETCH = 42, MORE_FETCH = 2;
 
+/** The further feature that lets a post name the region in which it opens its target. */
+export const MORE_POST_REGIONS = 4;
+
 /** The further features that the backend offers. They all fit into the first byte of an Offer. */
-export const MORE_FEATURES = MORE_RETRIES | MORE_FETCH;
+export const MORE_FEATURES = MORE_RETRIES | MORE_FETCH | MORE_POST_REGIONS;
 
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
-/** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
-const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE
+/** The protocol features that the backend offers: clients' regions (2), leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
+const FEATURES = 2 | 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE
   | FEATURE_ROUND_TRIPS | FEATURE_FINISH | FEATURE_STALLS | FEATURE_GRACE_CHANGES | FEATURE_PAUSE | FEATURE_POSTS | FEATURE_WINDOWS | FEATURE_ACTIVITY;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
@@ -149,6 +152,7 @@ export function decodeRegistered(payload) {
  * @typedef {object} Info
  * @property {any} data the `data` of the client's token, if any
  * @property {string} address the client's IP address
+ * @property {string} region the region of the client's node, or "" if it is unknown
  * @property {string} transport such as "websocket" or "quic"
  * @property {number} rtt the round-trip time to the client's node in milliseconds, measured at connect time, or 0
  * @property {string} version the version of the client's program
@@ -169,7 +173,8 @@ export function decodeJoin(payload) {
   const [roomName, userName, data, address, transport] = Array.from({ length: 5 }, readText);
   const rtt = body.readUInt32BE(at);
   at += 4;
-  const info = { data: data ? JSON.parse(data) : undefined, address, transport, rtt, version: readText() };
-  const [, request] = Array.from({ length: 2 }, () => at < body.length ? readField() : undefined); // it follows the region
+  const version = readText();
+  const [region, request] = Array.from({ length: 2 }, () => at < body.length ? readField() : undefined);
+  const info = { data: data ? JSON.parse(data) : undefined, address, region: String(region ?? ""), transport, rtt, version };
   return { roomName, userName, info, head: request?.length ? new RequestHead(request) : undefined };
 }

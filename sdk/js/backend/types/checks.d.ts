@@ -1,5 +1,7 @@
 /** The default and the largest size limit of a message, in bytes. */
 export declare const MAX_MESSAGE: number;
+/** The size limit of a region's name, in bytes. */
+export declare const MAX_REGION = 64;
 /**
  * A close code with a reason. Throw a CloseError in `join` or `message` to disconnect a client, or in `load` to reject a room.
  * Clients reconnect later after codes 4100 to 4399, and give up after codes 4600 to 4999.
@@ -16,6 +18,8 @@ export declare function checkInteger(field: string, value: number, min: number, 
  * @param {string} field @param {unknown} value @param {number} min @param {number} max
  */
 export declare function checkText(field: string, value: unknown, min: number, max: number): Buffer;
+/** Throws unless a region is empty, or is up to 64 bytes of printable text. @param {string} field @param {string} region */
+export declare function checkRegion(field: string, region: string): void;
 /** @param {string} kind @param {object} object @param {string[]} known */
 export declare function checkKeys(kind: string, object: object, known: string[]): void;
 /** Prints each warning once per process. @param {string} message */

@@ -14,9 +14,9 @@ export declare class Outbox {
     checkSpace(count: number, bytes: number): void;
     /**
      * Adds a post to the outbox, with the next counter and the current time. The caller must have checked that there is space.
-     * @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch
+     * @param {string} target @param {Buffer} data must not change afterwards @param {bigint} epoch @param {string} [region]
      */
-    add(target: string, data: Buffer, epoch: bigint): void;
+    add(target: string, data: Buffer, epoch: bigint, region?: string): void;
     /** @param {Post} post */
     remove(post: Post): void;
     /**

@@ -8,6 +8,7 @@ export type BatchedPost = PostNumber & {
 };
 export type Post = BatchedPost & {
     target: string;
+    region?: string;
 };
 export type Batch = {
     sender: bigint;
@@ -44,7 +45,7 @@ export type StoredSenders = {
 };
 /** @typedef {{ epoch: bigint, counter: number }} PostNumber orders the posts of one room, also across its deletions */
 /** @typedef {PostNumber & { time: number, data: Buffer }} BatchedPost `time` is when the room has made it, in Unix milliseconds */
-/** @typedef {BatchedPost & { target: string }} Post a post that its target has yet to confirm */
+/** @typedef {BatchedPost & { target: string, region?: string }} Post a post that its target has yet to confirm */
 /** @typedef {{ sender: bigint, name: string, posts: BatchedPost[] }} Batch the body of the request that carries posts to their target */
 /** @typedef {{ kind: string, retries: boolean }} SenderInfo `retries` asks for another try of a post whose handler has thrown, and not for FAILED */
 /**
@@ -70,10 +71,10 @@ export declare const batchedSize: (post: BatchedPost) => number;
 /** Returns the size of a batch without its posts. @param {string} name */
 export declare const batchHeadSize: (name: string) => number;
 /**
- * Encodes the payload of a Post frame: the optional sender info, the target's name, the sender's ID and name, and the batch's posts.
- * @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES
+ * Encodes the payload of a Post frame: the optional region and sender info, the target's name, the sender's ID and name, and the posts.
+ * @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES @param {string} [region] needs MORE_POST_REGIONS
  */
-export declare function encodePostRequest(target: string, { sender, name, posts }: Batch, info?: SenderInfo): Buffer;
+export declare function encodePostRequest(target: string, { sender, name, posts }: Batch, info?: SenderInfo, region?: string): Buffer;
 /** @param {Buffer} bytes @returns {Batch | undefined} */
 export declare const decodeBatch: (bytes: Buffer) => Batch | undefined;
 /** @param {Answer} answer */

@@ -18,6 +18,8 @@ export declare class PostQueue {
     constructor(id: string);
     /** Returns the oldest posts that fit into one batch, and at least one, for the next try. @param {string} name the sender's */
     nextBatch(name: string): Post[];
+    /** The region in which the next try opens the target: the first that one of the posts names. */
+    get region(): string | undefined;
     /** @param {Post[]} batch */
     noteUnanswered(batch: Post[]): void;
     /**

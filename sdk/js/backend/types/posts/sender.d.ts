@@ -62,18 +62,19 @@ export declare class PostSender {
     stillHas(target: string, upTo: number): boolean;
     /**
      * Throws unless the room can make all of these posts: each must be valid, the room able to post, and its outbox must have space for all.
-     * @param {{ target: string, data: Data }[]} posts
+     * @param {{ target: string, data: Data, region?: string }[]} posts
      */
     check(posts: {
         target: string;
         data: Data;
+        region?: string;
     }[]): void;
     /**
      * Adds a copy of a post to the outbox for the room's next checkpoint, and arranges for the room's reminder. It throws if the post is
      * invalid, the room cannot post, or the outbox is full.
-     * @param {string} target @param {Data} data
+     * @param {string} target @param {Data} data @param {string} [region]
      */
-    post(target: string, data: Data): void;
+    post(target: string, data: Data, region?: string): void;
     /** Hurries the room's next commit and returns true if the room has unsent posts and is not gone. Otherwise it returns false. */
     hurry(): boolean;
     /**

@@ -104,11 +104,20 @@ export declare class TestApp<RoomData = any> {
     failures: import("./journal.js").HandlerFailure[];
     /** @param {Stage} stage @param {import("./player.js").Format} format */
     constructor(stage: Stage, format: import("./player.js").Format);
+    /** The posts that the app's rooms have committed so far, oldest first. Call `awaitPosts` first, to include all that were made. */
+    get posts(): {
+        target: string;
+        data: Buffer;
+        region: string;
+    }[];
     /**
      * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
      * @param {string} room @param {User} user
+     * @param {{ region?: string }} [options] `region` becomes the `session.region`, as if the player's node were there. The default is "local"
      */
-    join(room: string, user: User): Promise<Player>;
+    join(room: string, user: User, options?: {
+        region?: string;
+    }): Promise<Player>;
     /** Creates a room as a user, and returns its ID. @param {User} user @param {BodyInit} [data] for the handler `create` @returns {Promise<string>} */
     create(user: User, data?: BodyInit): Promise<string>;
     /**

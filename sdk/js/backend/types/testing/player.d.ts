@@ -1,4 +1,5 @@
 import { Markers } from "./markers.js";
+import { PlayerRegions } from "./regions.js";
 import { ClientSession } from "./session.js";
 import type { CloseError } from "../checks.js";
 import type { Journal } from "./journal.js";
@@ -39,6 +40,7 @@ export declare const DECODERS: {
 export declare class Roster {
     #private;
     markers: Markers;
+    regions: PlayerRegions;
     /** @param {() => string[]} connectedUsers returns the user of each session that the handlers know to be connected */
     constructor(connectedUsers: () => string[]);
     /** @param {string} user @param {ClientSession} session */

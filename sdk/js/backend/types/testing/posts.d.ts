@@ -1,10 +1,13 @@
 import type { Room } from "../api.js";
+import type { Post } from "../posts/posts.js";
 import type { Journal } from "./journal.js";
 /** Knows whether a test's app has unsent posts, in a loaded room or in the store. It outlives the backends. */
 export declare class PostWatch {
     #private;
     /** The rooms of the running backend that the user's code has seen. @type {Set<Room>} */
     rooms: Set<Room>;
+    /** Each post that has reached the store, once. @type {Post[]} */
+    committed: Post[];
     /**
      * Decodes a record that a backend has just created, and adds its folder to `#folders` if it has unsent posts, or else removes the folder.
      * It ignores other files, and seals that only point to an earlier state.

@@ -6,6 +6,7 @@ export type Address = {
     app: string;
     room: string;
     token: string;
+    region?: string;
 };
 export type SessionEvents = PlayerEvents & {
     note(event: string): void;
@@ -22,6 +23,7 @@ export declare class ClientSession {
     completed: number;
     /** The number of the latest marker that has arrived. */
     marker: number;
+    id: NonSharedBuffer;
     /** @param {Address} address @param {SessionEvents} events @param {Markers} markers */
     constructor(address: Address, events: SessionEvents, markers: Markers);
     connect(): void;

@@ -35,6 +35,8 @@ export declare const OFFER = 41;
 export declare const MORE_RETRIES = 1;
 /** The frame that carries a request to another room and its response, and the further feature that allows the frame. */
 export declare const FETCH = 42, MORE_FETCH = 2;
+/** The further feature that lets a post name the region in which it opens its target. */
+export declare const MORE_POST_REGIONS = 4;
 /** The further features that the backend offers. They all fit into the first byte of an Offer. */
 export declare const MORE_FEATURES: number;
 /** The credit in bytes that the backend grants each room. */
@@ -91,6 +93,10 @@ export type Info = {
      */
     address: string;
     /**
+     * the region of the client's node, or "" if it is unknown
+     */
+    region: string;
+    /**
      * such as "websocket" or "quic"
      */
     transport: string;
@@ -114,6 +120,7 @@ export type Join = {
  * @typedef {object} Info
  * @property {any} data the `data` of the client's token, if any
  * @property {string} address the client's IP address
+ * @property {string} region the region of the client's node, or "" if it is unknown
  * @property {string} transport such as "websocket" or "quic"
  * @property {number} rtt the round-trip time to the client's node in milliseconds, measured at connect time, or 0
  * @property {string} version the version of the client's program

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startApp } from "../backend/testing.js";
+import { BINARY } from "./node.js";
+
+process.env.TRUNKLINE = BINARY;
+
+const OPTIONS = { timeout: 30_000 };
+
+/** Tells each player their region, and posts each message to the room "match" in that region. */
+const handlers = {
+  save: () => "",
+  join: (room, session) => session.send(`join ${session.region}`),
+  reconnect: (room, session) => session.send(`reconnect ${session.region}`),
+  message: (room, session, message) => room.post("match", message, { region: session.region }),
+  request: (room, request, caller) => new Response(caller.info.region),
+  post() {},
+};
+
+test("a session and a request have the region of the client's node", async (t) => {
+  const app = await startApp(t, handlers, OPTIONS), ann = await app.join("lobby", "ann");
+  assert.equal(await ann.next(), "join local");
+  assert.equal(await (await app.request("lobby", "", { user: "ann" })).text(), "local");
+});
+
+test("each player keeps its region through a reconnect and a crash", async (t) => {
+  const app = await startApp(t, handlers, OPTIONS);
+  for (const region of ["syd", "fra", ""]) {
+    const ann = await app.join("lobby", "ann", { region });
+    await ann.drop();
+    await ann.reconnect();
+    await app.crash();
+    for (const handler of ["join", "reconnect", "join"]) assert.equal(await ann.next(), `${handler} ${region}`);
+  }
+  await assert.rejects(app.join("lobby", "bob", { region: 7 }), /region must be a string/);
+  await assert.rejects(app.join("lobby", "bob", { regoin: "syd" }), /unknown option regoin/);
+});
+
+test("the kit lists each committed post once, with its region", async (t) => {
+  const app = await startApp(t, handlers, OPTIONS);
+  await (await app.join("lobby", "ann", { region: "syd" })).send("a");
+  await app.crash();
+  await app.do("lobby", (room) => room.post("top", "b"));
+  await app.awaitPosts();
+  assert.deepEqual(app.posts, [{ target: "match", data: Buffer.from("a"), region: "syd" }, { target: "top", data: Buffer.from("b"), region: "" }]);
+});
