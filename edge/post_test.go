@@ -78,6 +78,25 @@ func TestPostPlacesARoomThatWasNeverOpened(t *testing.T) {
 	})
 }
 
+// Naming a home would pin the room, and would move a resting one.
+func TestPostAsksForItsTargetFromItsRegion(t *testing.T) {
+	for named, want := range map[string]string{"": "fra", "syd": "syd", "SYD": "syd", "nowhere": "fra"} {
+		withPosts(t, func(t *testing.T, m *moveFixture) {
+			node := m.nodes[1]
+			node.r.env.Config.Region = "fra"
+			node.placer.apply(&placement.OpenLease{NodeID: "far", Region: "syd", Level: placement.MaxLevel})
+			row, _ := node.r.env.Table.Lookup(room7.App, 8)
+			node.fromBackend(m.backends[1], func(s tunnel.Sink) {
+				s.Post(tunnel.PostTry{Room: 8, Epoch: row.Epoch}, wire.PostRequest{Target: "match:1", Batch: []byte("batch"), Region: named})
+			})
+			synctest.Wait()
+			if q := node.placer.lastPlace.Load(); q == nil || q.Region != want || q.Home != "" {
+				t.Errorf("a post to the region %q asked for %+v, want the region %q and no home", named, q, want)
+			}
+		})
+	}
+}
+
 // Rule 46.7: A node passes on only the posts of a room's present backend.
 func TestPostOfAFormerBackendIsRefused(t *testing.T) {
 	withPosts(t, func(t *testing.T, m *moveFixture) {

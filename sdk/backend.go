@@ -56,8 +56,9 @@ type Backend struct {
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
 	warnings *loglimit.Logger     // for warnings that many requests or rooms may cause at once
 
-	stepper stepping.Driver   // runs the ticks in a test, or is nil; Run sets it before the first room exists
-	agent   *agenthooks.Hooks // nil unless an agent runs a process for each room; set like stepper
+	stepper     stepping.Driver      // runs the ticks in a test, or is nil; Run sets it before the first room exists
+	postWatcher stepping.PostWatcher // nil outside the test kit; set like stepper
+	agent       *agenthooks.Hooks    // nil unless an agent runs a process for each room; set like stepper
 
 	isHindered atomic.Bool // the Backend belongs to a rehearsal, whose room has tried a fetch that a copy may not make
 
@@ -135,6 +136,7 @@ func (b *Backend) Run(ctx context.Context) error {
 	}
 
 	b.stepper = stepping.DriverOf(ctx)
+	b.postWatcher = stepping.PostWatcherOf(ctx)
 	b.agent = agenthooks.Of(ctx)
 	b.connector.host = fakenet.HostOf(ctx)
 	stepping.OfferHurry(ctx, b.hurryPosts)

@@ -11,19 +11,19 @@ import (
 
 var errNodeLacksPosts = errors.New("sdk: the node does not support posts; upgrade it")
 
-// add implements Room.Post. It checks a post, puts it into the outbox, and schedules the update that commits and sends it.
-func (s *postSender) add(target string, data []byte) error {
-	if err := s.checkPost(target, data); err != nil {
+// add implements Room.PostWith. It checks a post, puts it into the outbox, and schedules the update that commits and sends it.
+func (s *postSender) add(post OutgoingPost) error {
+	if err := s.checkPost(post); err != nil {
 		return err
 	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.checkOutbox(1, len(data)); err != nil {
+	if err := s.checkOutbox(1, len(post.Data)); err != nil {
 		return err
 	}
 
-	s.outbox.Add(s.epoch, target, data)
+	s.outbox.Add(s.epoch, post.Target, post.Data, post.Region)
 	if s.life.phase == phaseActive && s.expiry.unwanted.Load() && s.expiry.stays.Load() {
 		if !s.room.mayHaveOtherKind() {
 			s.expiry.markWanted() // only a stored room sends posts, and no later caller may come to store this one
@@ -43,7 +43,7 @@ func (s *postSender) checkAll(posts []OutgoingPost) error {
 
 	size := 0
 	for _, post := range posts {
-		if err := s.checkPost(post.Target, post.Data); err != nil {
+		if err := s.checkPost(post); err != nil {
 			return err
 		}
 		size += len(post.Data)
@@ -54,18 +54,21 @@ func (s *postSender) checkAll(posts []OutgoingPost) error {
 	return s.checkOutbox(len(posts), size)
 }
 
-// checkPost returns an error if a post's target is invalid, its data exceeds 32 KiB, or the room has no store.
-func (s *postSender) checkPost(target string, data []byte) error {
-	if _, err := wire.RoomOf(wire.AppID{}, target); err != nil {
+// checkPost returns an error if a post's target or region is invalid, its data exceeds 32 KiB, or the room has no store.
+func (s *postSender) checkPost(post OutgoingPost) error {
+	if _, err := wire.RoomOf(wire.AppID{}, post.Target); err != nil {
 		return fmt.Errorf("sdk: invalid target of a post: %w", err)
+	}
+	if err := wire.CheckRegion(post.Region); err != nil {
+		return fmt.Errorf("sdk: invalid region of a post: %w", err)
 	}
 
 	// Refuse the post if the room has no store. That includes a zero Room in an application's unit tests, whose parts have no roomEnv.
 	if s.roomEnv == nil || s.stored == nil {
 		return errors.New("sdk: a post needs a store; set BackendConfig.Store")
 	}
-	if len(data) > wire.MaxPost {
-		return fmt.Errorf("sdk: a post may have 32 KiB, got %d bytes: %w", len(data), ErrTooBig)
+	if len(post.Data) > wire.MaxPost {
+		return fmt.Errorf("sdk: a post may have 32 KiB, got %d bytes: %w", len(post.Data), ErrTooBig)
 	}
 	return nil
 }

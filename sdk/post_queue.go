@@ -66,6 +66,16 @@ func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
 	q.inFlight = len(batch.Posts)
 }
 
+// region returns the region in which the next try opens the target: the first that one of the posts names, or "".
+func (q *postQueue) region() string {
+	for i := range q.posts {
+		if q.posts[i].Region != "" {
+			return q.posts[i].Region
+		}
+	}
+	return ""
+}
+
 // endTry applies the target's answer to the batch in flight. It removes and returns the posts that the target has confirmed, and marks
 // those that are refused or have failed for good. If the others must wait for another try, it starts a pause, and problem says why.
 func (q *postQueue) endTry(result wire.PostResult, now time.Time) (confirmed []store.Post, problem string) {

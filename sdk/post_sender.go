@@ -262,6 +262,9 @@ func (s *postSender) fillQueues(app wire.AppID) {
 		}
 		s.queues[id].posts = append(s.queues[id].posts, p)
 		s.queuedUpTo = p.Number.Counter
+		if s.b.postWatcher != nil {
+			s.b.postWatcher(s.id, p)
+		}
 	}
 }
 
@@ -284,6 +287,9 @@ func (s *postSender) startTry(q *postQueue, att *attachment) {
 	request := wire.PostRequest{Target: q.posts[0].Target, Batch: batch.Append(nil)}
 	if att.tun.Supports(wire.MoreRetries) {
 		request.Sender = &sender
+	}
+	if att.tun.Supports(wire.MorePostRegions) {
+		request.Region = q.region()
 	}
 
 	id := s.b.lastTry.Add(1)

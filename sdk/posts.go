@@ -48,12 +48,25 @@ const (
 //
 // Post fails without BackendConfig.Store, for an invalid name, and if the node is too old for posts. It returns [ErrTooBig] for more
 // than 32 KiB, [ErrBacklog], or [ErrGone] once the room's last commit on this backend has begun.
-func (r *Room) Post(target string, data []byte) error { return r.postSender.add(target, data) }
+func (r *Room) Post(target string, data []byte) error { return r.PostWith(target, data, PostOptions{}) }
 
-// OutgoingPost has the target and the data of one intended call of [Room.Post], for [Room.CheckPosts].
+// PostOptions are the options of [Room.PostWith].
+type PostOptions struct {
+	// Region, such as a session's [Info.Region], is where the post opens a new target. A room that is running or has a home stays where
+	// it is. An empty or unknown region means the region of this backend's node.
+	Region string
+}
+
+// PostWith is like [Room.Post], but takes options. It returns [wire.ErrRegion] for a malformed region.
+func (r *Room) PostWith(target string, data []byte, options PostOptions) error {
+	return r.postSender.add(OutgoingPost{Target: target, Data: data, Region: options.Region})
+}
+
+// OutgoingPost has the arguments of one intended call of [Room.Post] or [Room.PostWith], for [Room.CheckPosts].
 type OutgoingPost struct {
 	Target string
 	Data   []byte
+	Region string
 }
 
 // CheckPosts returns the error that [Room.Post] would return for one of these posts after the earlier ones, but posts nothing. After

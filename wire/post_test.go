@@ -26,6 +26,11 @@ var goldenPosts = []struct {
 		"request with a sender", &PostRequest{Target: "top", Batch: []byte{1, 2}, Sender: &PostSender{Kind: "m", Retries: true}},
 		"00 01 01 6d 03 746f70 0102",
 	},
+	{"request with a region", &PostRequest{Target: "top", Batch: []byte{1, 2}, Region: "syd"}, "00 02 03 737964 03 746f70 0102"},
+	{
+		"request with a region and a sender", &PostRequest{Target: "top", Batch: []byte{1, 2}, Sender: &PostSender{Kind: "m"}, Region: "syd"},
+		"00 02 03 737964 00 00 01 6d 03 746f70 0102",
+	},
 	{"result", &PostResult{Status: 200, Body: []byte{0, 0, 0, 1, 0}}, "00c8 0000 0000000100"},
 	{"result without a response", &PostResult{Code: CodeRoomNotFound, Body: []byte("no")}, "0000 0fa0 6e6f"},
 	{
@@ -76,6 +81,9 @@ func TestInvalidPostsAreRejected(t *testing.T) {
 	}{
 		"no target":           {new(PostRequest), []byte{0, 1}, ErrRoomName},
 		"kind with a newline": {new(PostRequest), []byte{0, 0, 1, '\n', 1, 'a', 1}, ErrField},
+		"empty region":        {new(PostRequest), []byte{0, 2, 0, 1, 'a', 1}, ErrField},
+		"long region":         {new(PostRequest), (&PostRequest{Target: "a", Batch: []byte{1}, Region: strings.Repeat("r", MaxRegion+1)}).Append(nil), ErrField},
+		"two regions":         {new(PostRequest), []byte{0, 2, 1, 'r', 0, 2, 1, 'r', 1, 'a', 1}, ErrField},
 		"no batch":            {new(PostRequest), []byte{1, 'a'}, ErrShort},
 		"no post":             {new(PostBatch), batchOf(), ErrShort},
 		"half a post":         {new(PostBatch), batchOf(PostNumber{1, 1})[:20], ErrShort},
@@ -93,7 +101,7 @@ func TestInvalidPostsAreRejected(t *testing.T) {
 func TestLargestPostFitsIntoAFrame(t *testing.T) {
 	name := strings.Repeat("n", MaxRoomName)
 	batch := PostBatch{Name: name, Posts: []BatchedPost{{Number: PostNumber{1, 1}, Data: make([]byte, MaxPost)}}}
-	q := PostRequest{Target: name, Batch: batch.Append(nil), Sender: &PostSender{Kind: name[:maxKind]}}
+	q := PostRequest{Target: name, Batch: batch.Append(nil), Sender: &PostSender{Kind: name[:maxKind]}, Region: name[:MaxRegion]}
 	if got, want := len(q.Batch), batch.HeadSize()+batch.Posts[0].Size(); got != want {
 		t.Errorf("the batch has %d bytes, want %d", got, want)
 	}

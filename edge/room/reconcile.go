@@ -173,8 +173,8 @@ func (r *Room) hasOnlyNeedlessWakes() bool {
 	return !hasReminder
 }
 
-// placeRequest returns the request to place the room. It has a post's region or else this node's and, from the clients that wait on this node, the required
-// version, the home that one has named, and whether they are returning players, new ones or only requests.
+// placeRequest returns the request to place the room. It has a post's region or else this node's and, from the clients that wait on this
+// node, the required version, the home that one has named, and whether they are returning players, new ones or requests.
 func (r *Room) placeRequest() placement.PlaceRequest {
 	q := placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, Version: r.versionToPlace(), KeepRemoved: true}
 	if len(r.sessions) > 0 {

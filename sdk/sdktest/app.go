@@ -56,6 +56,8 @@ type App struct {
 	markers *markers
 	memory  membucket.Bucket // the default store
 	written writtenRooms
+	regions playerRegions
+	posts   postLog
 
 	// Only the test's goroutine uses these.
 	backends []*backend // the last one runs, and the others have crashed
@@ -104,10 +106,25 @@ func (a *App) Join(room, user string) *Player {
 	return p
 }
 
+// JoinFrom is like [App.Join], but the handlers see region as the player's [sdk.Info.Region], as if its node were there. Other players
+// are in the region "local".
+func (a *App) JoinFrom(region, room, user string) *Player {
+	a.t.Helper()
+	a.check("join room "+room, wire.CheckRegion(region))
+	p, err := a.join(room, sdk.UserToken{User: user, Name: user}, region)
+	a.check("join room "+room, err)
+	return p
+}
+
 // TryJoin connects a player like [App.Join], but takes the claims of a token, and returns a refusal as a [*sdk.CloseError].
 func (a *App) TryJoin(room string, user sdk.UserToken) (*Player, error) {
 	a.t.Helper()
-	p, err := newPlayer(a, room, user)
+	return a.join(room, user, "")
+}
+
+func (a *App) join(room string, user sdk.UserToken, region string) (*Player, error) {
+	a.t.Helper()
+	p, err := newPlayer(a, room, user, region)
 	a.check("join room "+room, err)
 	a.players = append(a.players, p)
 	return p, p.connect()
@@ -254,7 +271,7 @@ func (a *App) startBackend() {
 		cfg.Store = &a.memory
 	}
 
-	b := newBackend(a.journal, a.markers, &a.written, handlers)
+	b := newBackend(a, handlers)
 	a.check("start the backend", b.start(a.node.Tunnel[0], cfg, a.cfg.ManualTicks))
 	a.backends = append(a.backends, b)
 

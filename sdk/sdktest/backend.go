@@ -25,6 +25,8 @@ type backend struct {
 	markers  *markers
 	handlers sdk.Handlers // as the test has passed them
 	written  *writtenRooms
+	regions  *playerRegions
+	posts    *postLog
 	hurry    stepping.HurryPosts // set before the backend attaches
 	store    store.Bucket        // nil without one; it outlasts the crash
 	relay    *relay
@@ -44,16 +46,16 @@ type backend struct {
 	loops     map[*sdk.Room]gameLoops
 }
 
-func newBackend(j *journal, m *markers, written *writtenRooms, handlers sdk.Handlers) *backend {
+func newBackend(a *App, handlers sdk.Handlers) *backend {
 	return &backend{
-		journal: j, markers: m, written: written, handlers: handlers,
+		journal: a.journal, markers: a.markers, written: &a.written, regions: &a.regions, posts: &a.posts, handlers: handlers,
 		connected: map[*sdk.Session]bool{}, visits: map[string]*visit{}, goneRooms: map[*sdk.Room]bool{}, loops: map[*sdk.Room]gameLoops{},
 	}
 }
 
 func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) error {
 	j := b.journal
-	relay, err := startRelay(node, func() { j.update(func() { b.passed++ }) })
+	relay, err := startRelay(node, b.regions, func() { j.update(func() { b.passed++ }) })
 	if err != nil {
 		return err
 	}
@@ -70,6 +72,7 @@ func (b *backend) start(node string, cfg sdk.BackendConfig, manualTicks bool) er
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
 	ctx = stepping.WithHurry(ctx, &b.hurry)
+	ctx = stepping.WithPostWatcher(ctx, b.posts.add)
 	if manualTicks {
 		ctx = stepping.WithDriver(ctx, b.takeOverLoop)
 	}

@@ -48,11 +48,11 @@ type Player struct {
 	end      *sdk.CloseError
 }
 
-func newPlayer(a *App, room string, user sdk.UserToken) (p *Player, err error) {
+func newPlayer(a *App, room string, user sdk.UserToken, region string) (p *Player, err error) {
 	a.t.Helper()
 	p = &Player{User: user.User, app: a, journal: a.journal, mayDial: make(chan struct{}, 1), status: dropped}
 	p.client, err = sdk.NewClient(sdk.ClientConfig{
-		Addrs: []string{"tcp://" + a.node.TCP[0]}, FixedAddrs: true, App: a.id(), Room: room, Token: a.token(user),
+		Addrs: []string{"tcp://" + a.node.TCP[0]}, FixedAddrs: true, App: a.id(), Room: room, Token: a.token(user), Version: a.regions.add(region),
 		Dial: p.dial, OnConnected: p.onConnected, OnDisconnected: p.onDisconnected, OnMessage: p.onMessage, OnGap: p.onGap,
 		Log: slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: p.onLogged})),
 	})

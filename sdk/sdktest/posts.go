@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // AwaitPosts waits until each post so far has been handled or given up, and so have the posts that this causes. It commits the rooms
@@ -58,6 +60,33 @@ func (a *App) arePostsDelivered(ctx context.Context, b *backend) (bool, error) {
 
 	_, after := a.written.get()
 	return after == before, nil
+}
+
+// Posts returns the posts that the app's rooms have sent so far, oldest first. Call [App.AwaitPosts] first, to include all that were made.
+func (a *App) Posts() []sdk.OutgoingPost {
+	a.posts.mu.Lock()
+	defer a.posts.mu.Unlock()
+	return slices.Clone(a.posts.list)
+}
+
+// postLog lists each post of a test's rooms once. It is safe for concurrent use, and its zero value is empty.
+type postLog struct {
+	mu           sync.Mutex
+	list         []sdk.OutgoingPost
+	lastCounters map[wire.RoomID]uint64 // of each sender's newest post in list
+}
+
+func (l *postLog) add(sender wire.RoomID, p store.Post) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if p.Number.Counter <= l.lastCounters[sender] {
+		return
+	}
+	if l.lastCounters == nil {
+		l.lastCounters = map[wire.RoomID]uint64{}
+	}
+	l.lastCounters[sender] = p.Number.Counter
+	l.list = append(l.list, sdk.OutgoingPost{Target: p.Target, Data: slices.Clone(p.Data), Region: p.Region})
 }
 
 // writtenRooms holds the IDs of the rooms that a test's backends have written to the store, and counts those writes. It is safe for

@@ -15,7 +15,7 @@ type relay struct {
 
 // startRelay listens on a free loopback port, and forwards each connection to node until the relay is cut. The relay calls onPassed
 // whenever it has passed data from the backend to the node.
-func startRelay(node string, onPassed func()) (*relay, error) {
+func startRelay(node string, regions *playerRegions, onPassed func()) (*relay, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -28,13 +28,13 @@ func startRelay(node string, onPassed func()) (*relay, error) {
 			if err != nil {
 				return
 			}
-			go carry(ctx, backend, node, onPassed)
+			go carry(ctx, backend, node, regions, onPassed)
 		}
 	}()
 	return &relay{ln, cut}, nil
 }
 
-func carry(ctx context.Context, backend net.Conn, addr string, onPassed func()) {
+func carry(ctx context.Context, backend net.Conn, addr string, regions *playerRegions, onPassed func()) {
 	defer backend.Close()
 	node, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -51,12 +51,14 @@ func carry(ctx context.Context, backend net.Conn, addr string, onPassed func()) 
 	})
 
 	ended := make(chan struct{}, 2)
-	copyAll := func(to io.Writer, from io.Reader) {
-		_, _ = io.Copy(to, from)
+	go func() {
+		_, _ = io.Copy(passed, backend)
 		ended <- struct{}{}
-	}
-	go copyAll(passed, backend)
-	go copyAll(backend, node)
+	}()
+	go func() {
+		_ = regions.copyTunnel(backend, node)
+		ended <- struct{}{}
+	}()
 
 	select {
 	case <-ended:

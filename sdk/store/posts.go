@@ -21,11 +21,13 @@ type Outbox struct {
 	Posts []Post
 }
 
-// Post is a stored post that its target has yet to confirm: its number, time and data, and the target room.
+// Post is a stored post that its target has yet to confirm: its number, time and data, the target room and its region.
 type Post struct {
 	wire.BatchedPost
 	// Target is the name or ID of the receiving room.
 	Target string
+	// Region is where the post opens its target, or empty. SDKs of version 0.6.0 ignore it.
+	Region string
 }
 
 // Senders lists the rooms whose posts a room has received. The zero value is that of a room that has received none.
@@ -67,7 +69,7 @@ func (o *Outbox) valid() bool {
 	var previous wire.PostNumber
 	for _, p := range o.Posts {
 		inOrder := p.Number.After(previous) && p.Number.Counter > previous.Counter
-		if !inOrder || !isTime(p.Time) || !isRoomName(p.Target) {
+		if !inOrder || !isTime(p.Time) || !isRoomName(p.Target) || len(p.Region) > wire.MaxRegion {
 			return false
 		}
 		previous = p.Number

@@ -14,7 +14,12 @@ import (
 
 func postTo(target string, epoch wire.Epoch, counter uint64, data string) Post {
 	number := wire.PostNumber{Epoch: epoch, Counter: counter}
-	return Post{wire.BatchedPost{Number: number, Time: 1800000000000, Data: []byte(data)}, target}
+	return Post{BatchedPost: wire.BatchedPost{Number: number, Time: 1800000000000, Data: []byte(data)}, Target: target}
+}
+
+func inRegion(region string, p Post) Post {
+	p.Region = region
+	return p
 }
 
 var (
@@ -26,7 +31,11 @@ var (
 	goldenRecords = map[string]record{
 		"state":     {kind: kindState, epoch: 7, base: 3, state: State{Content: []byte("hi"), Kind: "match", Outbox: someOutbox, Senders: someSenders}},
 		"tombstone": {kind: kindSeal, epoch: 7, state: State{Content: []byte(tombstoneContent), Outbox: someOutbox, Senders: someSenders}},
-		"all sent":  {kind: kindState, epoch: 7, base: 3, state: State{Content: []byte("hi"), Outbox: Outbox{LastCounter: 9}}},
+		"regions": {kind: kindState, epoch: 7, base: 3, state: State{
+			Content: []byte("hi"), Failed: []Message{{User: "ann", Seq: 2}}, Connected: []Player{{1}},
+			Outbox: Outbox{LastCounter: 10, Posts: []Post{postTo("top", 7, 9, ""), inRegion("são paulo", postTo("match:1", 7, 10, "hi"))}},
+		}},
+		"all sent": {kind: kindState, epoch: 7, base: 3, state: State{Content: []byte("hi"), Outbox: Outbox{LastCounter: 9}}},
 	}
 )
 
@@ -46,6 +55,17 @@ func TestKindsAndPostsHaveGoldenBytes(t *testing.T) {
 	}
 }
 
+// An SDK of version 0.6.0 keeps the entries for regions as failed messages, also after it has sent their posts.
+func TestRegionsOfSentPostsAreDropped(t *testing.T) {
+	spoofed := Message{Client: postRegionClient, User: "9 iad", Seq: 1} // a client chooses its own ID
+	failed := []Message{{Client: postRegionClient, User: "8 fra"}, {Client: postRegionClient, User: "9 syd"}, spoofed}
+	post := postTo("top", 7, 9, "")
+	got, err := decodeRecord(record{kind: kindState, state: State{Failed: failed, Outbox: Outbox{LastCounter: 9, Posts: []Post{post}}}}.encode())
+	if err != nil || !reflect.DeepEqual(got.state.Failed, []Message{spoofed}) || !reflect.DeepEqual(got.state.Outbox.Posts, []Post{inRegion("syd", post)}) {
+		t.Errorf("got %+v and %v", got.state, err)
+	}
+}
+
 func TestInvalidKindOrPostIsNotCommittedOrRead(t *testing.T) {
 	w, _ := open(t, new(membucket.Bucket), 1)
 	for name, state := range map[string]State{
@@ -61,6 +81,18 @@ func TestInvalidKindOrPostIsNotCommittedOrRead(t *testing.T) {
 		}
 		if _, err := decodeRecord(record{kind: kindState, state: state}.encode()); err == nil {
 			t.Errorf("read %s", name)
+		}
+	}
+}
+
+func TestRegionOfAPostOutlivesADeletion(t *testing.T) {
+	bucket := new(membucket.Bucket)
+	outbox := Outbox{LastCounter: 1, Posts: []Post{inRegion("syd", postTo("top", 1, 1, "hi"))}}
+	w, _ := open(t, bucket, 1)
+	testenv.Check(t, w.DeleteLeaving(t.Context(), Remains{Outbox: outbox}))
+	for _, epoch := range []wire.Epoch{2, 3} {
+		if _, state := open(t, bucket, epoch); !reflect.DeepEqual(state, State{Outbox: outbox}) {
+			t.Errorf("epoch %d: got %+v", epoch, state)
 		}
 	}
 }

@@ -81,11 +81,11 @@ func (s State) check() error {
 		return errors.New("the kind has an invalid name")
 	}
 	if !s.Outbox.valid() || !s.Senders.valid() {
-		return errors.New("a post has an invalid number, time, room or outcome")
+		return errors.New("a post has an invalid number, time, room, region or outcome")
 	}
 
 	size := headerSize + 2*4 + s.sectionsSize() + len(s.Content) + sha256.Size
-	for _, m := range slices.Concat(s.Handled, s.failedWithConnected(0)) {
+	for _, m := range slices.Concat(s.Handled, s.failedList(0)) {
 		size += messageSize + len(m.User)
 		if len(m.User) > math.MaxUint16 {
 			return errors.New("a user ID exceeds 65,535 bytes")
@@ -95,6 +95,12 @@ func (s State) check() error {
 		return fmt.Errorf("a record of %d bytes exceeds the limit of 64 MiB; save less content", size)
 	}
 	return nil
+}
+
+// failedList returns s.Failed with the extra entries that a record keeps there. The posts' regions come first, because an older SDK drops
+// the first entries when the list is full.
+func (s State) failedList(epoch wire.Epoch) []Message {
+	return slices.Concat(s.Outbox.regionEntries(), s.failedWithConnected(epoch))
 }
 
 func (r record) encode() []byte {
@@ -110,7 +116,7 @@ func (r record) encode() []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(r.epoch))
 	b = binary.BigEndian.AppendUint64(b, r.base)
 
-	for _, list := range [][]Message{r.state.Handled, r.state.failedWithConnected(r.epoch)} {
+	for _, list := range [][]Message{r.state.Handled, r.state.failedList(r.epoch)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(list)))
 		for _, m := range list {
 			b = binary.BigEndian.AppendUint64(append(b, m.Client[:]...), m.Seq)
@@ -149,6 +155,7 @@ func decodeRecord(data []byte) (r record, err error) {
 	if version == magicSections {
 		err = r.state.readSections(&in)
 	}
+	r.state.cutPostRegions()
 	r.state.Content = in.Rest
 	if in.Failed || r.kind != kindSeal && r.kind != kindState {
 		err = errDamaged

@@ -236,7 +236,7 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		case "kind":
 			r.Data = r.Data.(string) + r.Kind()
 		case "post":
-			err = r.Post(argument, []byte(words[2]))
+			err = r.PostWith(argument, []byte(words[2]), sdk.PostOptions{Region: options(words)["region"]})
 		case "fetch":
 			err = fetch(r, milliseconds(cmp.Or(number, 60_000)))
 		case "fill":

@@ -83,7 +83,7 @@ func acceptTunnel(t *testing.T, ln net.Listener, e *events, headers *sync.Map, l
 		body.App = appID
 	}
 	if hello.Features&wire.FeatureMore != 0 {
-		n.send(wire.Frame{Type: wire.Offer, Payload: (wire.MoreRetries | wire.MoreFetch).Append(nil)})
+		n.send(wire.Frame{Type: wire.Offer, Payload: (wire.MoreRetries | wire.MoreFetch | wire.MorePostRegions).Append(nil)})
 	}
 	n.send(wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	go n.read()

@@ -58,6 +58,9 @@ func (n *fakeTunnel) handlePost(f *wire.Frame) {
 	if q.Sender != nil && q.Sender.Retries {
 		text += " retries"
 	}
+	if q.Region != "" {
+		text += " region=" + q.Region
+	}
 	n.events.add("to:"+q.Target, text)
 }
 

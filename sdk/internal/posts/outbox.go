@@ -47,11 +47,11 @@ func (o *Outbox) HasSpace(count, size int) bool {
 
 // Add appends a post to target with a copy of data, the current time, and a number made of epoch and the next counter. The caller has
 // checked that there is space.
-func (o *Outbox) Add(epoch wire.Epoch, target string, data []byte) {
+func (o *Outbox) Add(epoch wire.Epoch, target string, data []byte, region string) {
 	o.lastCounter++
 	o.size += len(data)
 	post := wire.BatchedPost{Number: wire.PostNumber{Epoch: epoch, Counter: o.lastCounter}, Time: time.Now().UnixMilli(), Data: bytes.Clone(data)}
-	o.posts = append(o.posts, store.Post{BatchedPost: post, Target: target})
+	o.posts = append(o.posts, store.Post{BatchedPost: post, Target: target, Region: region})
 }
 
 // Remove drops the given posts, which must be in the order of the outbox.

@@ -1,10 +1,13 @@
-// Package stepping lets package sdktest run a backend's game loops tick by tick, and commit its posts without delay. Both hooks pass
-// through the context of Backend.Run, so that the SDK's API does not show them. The package has no goroutines.
+// Package stepping lets package sdktest run a backend's game loops tick by tick, commit its posts without delay, and list them. The hooks
+// pass through the context of Backend.Run, so that the SDK's API does not show them. The package has no goroutines.
 package stepping
 
 import (
 	"context"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Loop is a game loop of Room.Every that a test steps by hand, in place of a timer. It has the loop's context, interval and step function.
@@ -31,6 +34,22 @@ func WithDriver(ctx context.Context, driver Driver) context.Context {
 func DriverOf(ctx context.Context) Driver {
 	driver, _ := ctx.Value(driverKey{}).(Driver)
 	return driver
+}
+
+// PostWatcher is a test's function that sees each committed post before it is sent, and again after each load of its sender.
+type PostWatcher func(sender wire.RoomID, post store.Post)
+
+type watcherKey struct{}
+
+// WithPostWatcher returns a context that carries watcher.
+func WithPostWatcher(ctx context.Context, watcher PostWatcher) context.Context {
+	return context.WithValue(ctx, watcherKey{}, watcher)
+}
+
+// PostWatcherOf returns the watcher in a context, or nil.
+func PostWatcherOf(ctx context.Context) PostWatcher {
+	watcher, _ := ctx.Value(watcherKey{}).(PostWatcher)
+	return watcher
 }
 
 // HurryPosts is a function that makes each of a backend's rooms with unsent posts commit at once, and returns the number of those rooms.

@@ -49,6 +49,9 @@ test("posts have the bytes of the Go SDK", () => {
   const batch = posts.decodeBatch(WIRE.batch), first = { epoch: 7n, counter: 1, time: START, data: Buffer.from("hi") };
   assert.deepEqual([batch.sender, batch.name, batch.posts[0], batch.posts.length], [2n, "m:1", first, 2]);
   assert.deepEqual(posts.encodePostRequest("top", batch), Buffer.concat([WIRE.request.subarray(0, 4), WIRE.batch]));
+  for (const [name, info] of [["request with a region"], ["request with a region and a sender", { kind: "m", retries: false }]]) {
+    assert.deepEqual(posts.encodePostRequest("top", batch, info, "syd"), Buffer.concat([WIRE[name].subarray(0, -2), WIRE.batch]), name);
+  }
   const answer = { finished: 2, outcome: REFUSED, detail: "full" };
   assert.deepEqual([posts.encodeAnswer(answer), posts.decodeAnswer(WIRE.answer)], [WIRE.answer, answer]);
   assert.deepEqual(posts.decodeResult(WIRE["result without a response"]), { status: 0, code: 4000, body: Buffer.from("no") });
@@ -60,6 +63,24 @@ test("posts have the bytes of the Go SDK", () => {
   const { kind, outbox, senders } = decodeRecord(RECORDS.state, "room-2").state;
   assert.deepEqual([kind, outbox.lastCounter, outbox.name, outbox.posts[0]], ["match", 9, "match:1", { ...first, epoch: 6n, counter: 8, target: "top" }]);
   assert.deepEqual(senders, { horizon: 1_700_000_000_000, list: [{ room: 5n, epoch: 3n, counter: 4, arrival: START + 1, outcome: REFUSED }] });
+});
+
+test("a record has the regions of its posts, and drops those that an older SDK has left behind", () => {
+  const { state } = decodeRecord(RECORDS.regions, "room-2");
+  assert.deepEqual([state.outbox.posts.map(({ region }) => region), state.failed.length, state.connected.length], [[undefined, "são paulo"], 1, 1]);
+
+  const client = Buffer.from("region of a post").toString("hex"), spoofed = { client: `${client}9 iad`, seq: 1 };
+  const again = decodeRecord(encodeRecord(2, 7n, 3, { ...state, failed: [{ client: `${client}8 fra`, seq: 0 }, spoofed] }), "room-2").state;
+  assert.deepEqual([again.outbox, again.failed], [state.outbox, [spoofed]]);
+});
+
+test("post and checkPosts reject a malformed region", async (t) => {
+  const room = await startSender(new World(t)).join();
+  for (const [region, error] of [[7, /must be a string/], [null, /must be a string/], ["r".repeat(65), /got 65/], ["a\nb", /printable/]]) {
+    assert.throws(() => room.post("b", "a", { region }), error);
+    assert.throws(() => room.checkPosts([{ target: "b", data: "a", region }]), error);
+  }
+  for (const region of [undefined, "", "São Paulo"]) room.post("b", "a", { region });
 });
 
 test("damaged bytes are rejected, or else encode to themselves", () => {

@@ -80,7 +80,7 @@ function handlersOf(ask, optional, prefix) {
       else if (verb === "close") room.sessions.find(({ user }) => user === argument).close(4600);
       else if (verb === "broadcast") room.broadcast(Buffer.alloc(Number(argument)));
       else if (verb === "kind") room.data += room.kind;
-      else if (verb === "post") room.post(argument, rest[0]);
+      else if (verb === "post") room.post(argument, rest[0], { region: rest[1]?.replace("region=", "") });
       else if (verb === "fetch") await room.fetch("bag", "/", { timeout: Number(argument ?? 60_000) });
       else if (verb === "fill") room.data += fill(room, argument, ...rest.map(Number));
       else if (verb === "check") room.data += checkPosts(room, argument, ...rest.map(Number));
