@@ -36,14 +36,14 @@ export const when = (handle, condition) => new Promise((resolve) => {
   check();
 });
 
-/** A bucket in memory whose commits a test can hold back. */
-export function gatedBucket() {
+/** A bucket in memory whose commits a test can hold back, if they contain the given text. */
+export function gatedBucket(text = '{"typedRoom":') {
   const bucket = memoryBucket();
   let gate;
   return {
     ...bucket,
     async create(folder, name, data) {
-      const write = () => bucket.create(folder, name, data), held = data.includes('{"typedRoom":') && gate;
+      const write = () => bucket.create(folder, name, data), held = data.includes(text) && gate;
       if (!held) return write();
       const created = held.afterWrite && await write();
       held.onHeld();

@@ -7,6 +7,7 @@ import { MAX_CALL, REFUSED } from "../shared/protocol.js";
 import { mayNameBuiltin } from "./builtins.js";
 import { isFirstLife, resumeFirstLife } from "./first-life.js";
 import { FunctionError } from "./reporter.js";
+import { callerOf } from "./run.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Outcome, Up } from "../shared/protocol.js" */
@@ -68,14 +69,14 @@ function decode(text) {
  * @param {Host} host @param {Session} session @param {string} name @param {unknown} input @param {boolean} hasSafeInput
  * @returns {Promise<Outcome> | Outcome}
  */
-function runCall(host, { user, name: userName }, name, input, hasSafeInput) {
+function runCall(host, session, name, input, hasSafeInput) {
   const { instance, record } = host, call = instance.calls.get(name);
   if (!call) return { refused: "unknown-call" };
   // In an existing room, refuse the call of a user who is not online, because that user has not passed `join`.
-  if (record.phase === "present" && !record.online.includes(user)) return { refused: name === "create" ? "exists" : "not-found" };
+  if (record.phase === "present" && !record.online.includes(session.user)) return { refused: name === "create" ? "exists" : "not-found" };
 
   const action = () => call.schema ? withValid(call.schema, input, (value) => call.run(value)) : call.run(undefined);
-  return host.runIfPresent({ name, action, caller: { user, name: userName }, returns: true, hasSafeInput });
+  return host.runIfPresent({ name, action, caller: callerOf(session), returns: true, hasSafeInput });
 }
 
 /**

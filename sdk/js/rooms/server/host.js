@@ -7,7 +7,7 @@ import { storeOnceCreated } from "./first-life.js";
 import { Publisher } from "./publisher.js";
 import { RoomRecord } from "./record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
-import { Run } from "./run.js";
+import { Run, callerOf } from "./run.js";
 import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
 /** @import { Room } from "@trunkline/backend" */
 /** @import { Outcome } from "../shared/protocol.js" */
@@ -64,9 +64,9 @@ export class Host {
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
     storeOnceCreated(this);
     this.publisher = new Publisher(room, this.#moment, { version: kind.version, life: this.record.life }, {
-      viewerOf: (moment) => ({ user, name }, before) => this.#viewOf(moment, { user, name }, before),
+      viewerOf: (moment) => (session, before) => this.#viewOf(moment, callerOf(session), before),
       watch: (showAll) => this.#watchViews(showAll),
-    });
+    }, kind.isOptimistic);
   }
 
   /** @returns {Moment} */
@@ -101,7 +101,7 @@ export class Host {
     return this.run(step);
   }
 
-  /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */
+  /** Publishes the room's current state to its pages. @param {Omit<Change, "moment">} [extra] */
   publish(extra) {
     this.publisher.add({ moment: this.#moment, ...extra });
   }
@@ -206,7 +206,7 @@ export class Host {
     if (run.isDeleting) room.setAlarm(Date.now() + (run.online.length ? LAST_REPLIES_MS : 0));
     else if (movesAlarm) room.setAlarm(run.alarmAt);
 
-    for (const { target, data } of run.posts) room.post(target, data);
+    for (const { target, data, region } of run.posts) room.post(target, data, { region });
     record.state = state;
     record.online = run.online;
     record.phase = run.isDeleting ? "deleted" : run.name === "create" ? "present" : before.phase;

@@ -29,6 +29,8 @@ export class Kind {
     this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     this.tickEvery = sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0;
+    /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
+    this.isOptimistic = Reflect.get(Class, "optimistic") === true;
     this.hasPostFailed = Boolean(sample.postFailed);
     /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;

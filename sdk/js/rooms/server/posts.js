@@ -20,6 +20,9 @@ export function decodeUse(text) {
   }
 }
 
+/** Returns a post's method and arguments. A post to plain handlers has no method, and its text is the argument. @param {Buffer} data */
+export const describePost = (data) => decodeUse(String(data)) ?? { method: "", args: [String(data)] };
+
 /**
  * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
  * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room. A post of `postFailed`
@@ -51,7 +54,7 @@ export async function receivePost(host, data, from) {
  */
 export async function receiveFailure(host, { target, data, reason, detail }) {
   /** @type {FailedPost} */
-  const failed = { target, reason, detail, ...decodeUse(String(data)) ?? { method: "", args: [String(data)] } };
+  const failed = { target, reason, detail, ...describePost(data) };
   const retry = encodeUse("postFailed", [failed]); // encoded now, because the function may modify its argument
   if (host.record.phase === "deleted") return reportLost(host, retry);
 

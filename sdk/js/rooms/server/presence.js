@@ -1,6 +1,7 @@
 import { CloseError } from "@trunkline/backend";
 import { REFUSED, TRY_LATER } from "../shared/protocol.js";
 import { isFirstLife } from "./first-life.js";
+import { callerOf } from "./run.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "./host.js" */
 
@@ -29,7 +30,7 @@ export class Presence {
    * @param {Session} session
    */
   async join(session) {
-    const { record, instance } = this.#host, { user, name } = session;
+    const { record, instance } = this.#host, { user } = session;
     if (!user) throw new CloseError(REFUSED, "login-required");
     this.#absent.delete(user);
     if (record.online.includes(user)) return;
@@ -37,7 +38,7 @@ export class Presence {
     if (record.phase === "missing") return this.#awaitCreate(session);
 
     const online = Object.freeze([...record.online, user]);
-    const { refused } = await this.#host.run({ name: "join", action: () => instance.object.join?.(), caller: { user, name }, online });
+    const { refused } = await this.#host.run({ name: "join", action: () => instance.object.join?.(), caller: callerOf(session), online });
     if (refused && this.#absent.size) throw new CloseError(TRY_LATER, "The room is waiting for its users to reconnect");
     if (refused) throw new CloseError(REFUSED, refused);
   }

@@ -1,4 +1,6 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { WINDOW } from "../shared/protocol.js";
+import { Lead } from "./lead.js";
 import { Views } from "./views.js";
 /** @import { Room, Session } from "@trunkline/backend" */
 /** @import { Down, Reply } from "../shared/protocol.js" */
@@ -31,44 +33,54 @@ import { Views } from "./views.js";
 /** The pause before a view that has thrown is tried again. */
 const RETRY_MS = 1000;
 
-/** Sends a room's pages their views, events and replies, but only committed ones. So a crash takes back nothing that a player has seen. */
+/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
 export class Publisher {
   #room;
   #identity;
   #source;
+  #lead;
   /** @type {WeakMap<Session, Seat>} */
   #seats = new WeakMap();
-  /** The committed changes that no page knows yet. @type {Change[]} */
+  /** The changes that the next flush sends. @type {Change[]} */
   #due = [];
   /** @type {NodeJS.Timeout | undefined} */
   #retry;
 
   /**
    * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
-   * @param {Source} source
+   * @param {Source} source @param {boolean} isOptimistic
    */
-  constructor(room, loaded, identity, source) {
+  constructor(room, loaded, identity, source, isOptimistic) {
     /** The room as of its last commit. */
     this.committed = loaded;
     this.#room = room;
     this.#identity = identity;
     this.#source = source;
+    this.#lead = isOptimistic ? new Lead(loaded) : undefined;
   }
 
   /**
-   * Sends a change to the pages once it is committed, unless the room leaves this backend first. Call it in the handler that has made it.
+   * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
    * @param {Change} change
    */
   add(change) {
+    if (this.#lead) this.#sendEarly(this.#lead.add(change));
     void this.#room.committed().then((isStored) => {
-      if (!isStored) return; // the room has left, and its pages will ask the next backend
+      if (!isStored) return this.#lead?.discard(change); // the room has left, and its pages will ask the next backend
       if (!this.#due.length) queueMicrotask(() => this.flush()); // after the other changes of the same commit
-      this.#due.push(change);
+      if (this.#lead) this.#due.push(...this.#lead.commit(change));
+      else this.#due.push(change);
       this.committed = change.moment;
     });
   }
 
-  /** Sends each page at most one message, with its replies, its events and its view's update for all committed changes that are unsent. */
+  /** Flushes in the next turn of the event loop, so that a burst of calls shares one round of views. @param {Change[]} changes */
+  #sendEarly(changes) {
+    if (changes.length && !this.#due.length) void nextTurn().then(() => this.flush());
+    this.#due.push(...changes);
+  }
+
+  /** Sends each page at most one message, with its replies, its events and its view's update for all changes that are due. */
   flush() {
     const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
     if (!moment) return;
@@ -89,6 +101,7 @@ export class Publisher {
   /** Updates every page that it can, and then throws the first exception. @param {Moment} moment @param {Change[]} withEvents */
   #show(moment, withEvents) {
     const views = new Views(this.#source.viewerOf(moment)), online = new Set(moment.online);
+    const isDeleted = this.committed.phase === "deleted";
     clearTimeout(this.#retry);
     const errors = [];
 
@@ -96,7 +109,7 @@ export class Publisher {
       const seat = this.#seats.get(session), events = eventsFor(session.user, withEvents);
       try {
         if (!seat) send(session, events);
-        else showSeat(session, seat, moment, events, online.has(session.user) ? views : undefined);
+        else showSeat(session, seat, moment, isDeleted ? { ...events, deleted: true } : events, online.has(session.user) ? views : undefined);
       } catch (error) {
         errors.push(error);
         if (seat) holdSeat(session, seat);
@@ -124,12 +137,12 @@ function holdSeat(session, seat) {
 
 /**
  * Sends a page its pending replies, its view's changes and its events, and stores the new view in its seat. A throw changes no seat.
- * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} events
+ * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} news the events, and `deleted`
  * @param {Views | undefined} views undefined for a user who has not joined
  */
-function showSeat(session, seat, moment, events, views) {
+function showSeat(session, seat, moment, news, views) {
   const next = views && !isSame(moment, seat.moment) ? views.next(session, seat.view) : undefined;
-  send(session, { ...seat.owed, ...next?.update, ...events, ...moment.phase === "deleted" && { deleted: true }, ...seat.viewFailed && { viewFailed: false } });
+  send(session, { ...seat.owed, ...next?.update, ...news, ...seat.viewFailed && { viewFailed: false } });
   seat.owed = {};
   seat.viewFailed = false;
   if (next) Object.assign(seat, { view: next.view, moment });

@@ -1,10 +1,21 @@
-// The building blocks of a game's classes: Room, call, event and refuse.
+// The building blocks of a game's classes: Room, call, caller, event and refuse.
 
 import { Refusal } from "../shared/errors.js";
-import { isolatedCopy, noteRefusal, runOf } from "./run.js";
+import { currentRun, isolatedCopy, noteRefusal, runOf } from "./run.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
+
+/**
+ * The options of `this.post`.
+ * @typedef {object} PostOptions
+ * @property {string} [region] the region in which the post opens its target. It has no effect if it is "", or the target is already placed
+ */
+/**
+ * The client that a function serves, as `caller` returns it.
+ * @typedef {object} CallerInfo
+ * @property {string} region the region of the node to which the client is connected, or "" if it is unknown
+ */
 
 /** The format of a refusal's code. The code must fit into a close reason, which has at most 123 bytes. */
 const CODE = /^[\x20-\x7e]{1,100}$/;
@@ -29,6 +40,9 @@ const anyMethods = (use) => new Proxy({}, {
 /**
  * The base of a game's rooms. A room's functions run one at a time. The state, posts, events and alarm of one function take effect
  * together, and not at all if it throws or refuses.
+ *
+ * A class with `static optimistic = true` sends views and events without waiting for the commit, so a crash can take them back. Its calls
+ * still resolve after their commit. Leave it off in a game that reveals secrets or random draws.
  */
 export class Room {
   /** The part of the room's name after the colon, or "" for a name without one. @readonly */
@@ -78,6 +92,7 @@ export class Room {
    * @overload
    * @param {RoomClass<R>} kind
    * @param {string} [id]
+   * @param {PostOptions} [options]
    * @returns {Posts<R>}
    */
   /**
@@ -85,12 +100,13 @@ export class Room {
    * @overload
    * @param {string} name
    * @param {string} text
+   * @param {PostOptions} [options]
    * @returns {void}
    */
-  /** @param {RoomClass<any> | string} kind @param {string} [id] */
-  post(kind, id = "") {
-    if (typeof kind === "string") return runOf(this).post(kind, id);
-    return anyMethods((method, args) => runOf(this).postTo(kind, id, method, args));
+  /** @param {RoomClass<any> | string} kind @param {string} [id] @param {PostOptions} [options] */
+  post(kind, id = "", options) {
+    if (typeof kind === "string") return runOf(this).post(kind, id, options?.region);
+    return anyMethods((method, args) => runOf(this).postTo(kind, id, method, args, options?.region));
   }
 
   /**
@@ -145,12 +161,23 @@ export function call(schema, run) {
 }
 
 /**
+ * Returns the client whose call, join or view is running, also after an `await`. Other functions, such as a post's method, `leave`, `alarm`
+ * and `tick`, have no client, so their `region` is "". It throws outside a room's function.
+ * @returns {CallerInfo}
+ */
+export function caller() {
+  const run = currentRun();
+  if (!run) throw new Error("caller() works only in a room's function, such as a call or join");
+  return { region: run.caller.region ?? "" };
+}
+
+/**
  * An event that a room sends to its pages, and that is no part of the state. Only pages that are connected get it.
  * @template Data
  */
 export class RoomEvent {
   /**
-   * Sends the event to all users, after the commit of the running function.
+   * Sends the event to all users, together with the running function's changes.
    * @param {Data} data
    * @param {string} [user] deprecated: use `sendTo`, which does not broadcast if the user is undefined
    */
@@ -161,8 +188,8 @@ export class RoomEvent {
   }
 
   /**
-   * Sends the event to one user, after the commit of the running function. It throws if `user` is not a user ID, such as undefined or "".
-   * A user who is offline misses the event.
+   * Sends the event to one user, together with the running function's changes. It throws if `user` is not a user ID, such as undefined
+   * or "". A user who is offline misses the event.
    * @param {string} user
    * @param {Data} data
    */

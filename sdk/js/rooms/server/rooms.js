@@ -1,16 +1,18 @@
 // @trunkline/rooms turns classes into the handlers of @trunkline/backend. docs/internals/design/typed-rooms.md explains the design.
 //
 // A Kind reads a class. Each loaded room has a Host, which runs the class's functions. Each function gets a Run, which collects its
-// changes. The Host applies them if the function succeeds, and its Publisher shows them to the pages after their commit.
+// changes. The Host applies them if the function succeeds, and its Publisher shows them to the pages.
 
 export { Refusal } from "../shared/errors.js";
 export { handlersOf } from "./handlers.js";
-export { Room, call, copy, event, refuse } from "./room.js";
+export { Room, call, caller, copy, event, refuse } from "./room.js";
 export { serve } from "./serve.js";
 
 /** @typedef {import("../shared/types.js").Definition} Definition */
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
+/** @typedef {import("./room.js").CallerInfo} CallerInfo */
+/** @typedef {import("./room.js").PostOptions} PostOptions */
 /** @typedef {import("./handlers.js").Rooms} Rooms */
 /** @typedef {import("./handlers.js").TypedOptions} TypedOptions */
 /** @typedef {import("./reporter.js").ErrorContext} ErrorContext */

@@ -11,7 +11,7 @@ import { originalOf } from "./loans.js";
  * An immutable snapshot of a room between two functions: its state, its online users, its alarm time and its phase.
  * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, phase: import("./record.js").Phase }} Moment
  */
-/** @typedef {{ user?: string, name?: string, from?: string }} Caller */
+/** @typedef {{ user?: string, name?: string, region?: string, from?: string }} Caller */
 /**
  * @typedef {object} Invocation
  * @property {string} name the function's name
@@ -58,6 +58,15 @@ export function runOf(member) {
   return run.hasEnded ? surroundings.runAfterEnd(run) : run;
 }
 
+/** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
+export function currentRun() {
+  const run = runs.getStore();
+  return run?.hasEnded ? run.surroundings.runAfterEnd(run) : run;
+}
+
+/** @param {Pick<Session, "user" | "name" | "region">} session @returns {Caller} */
+export const callerOf = ({ user, name, region }) => ({ user, name, region });
+
 /** @param {string} code */
 export function noteRefusal(code) {
   const run = runs.getStore();
@@ -88,7 +97,7 @@ export class Run {
   isDeleting = false;
   /** The code of the last call of `refuse`. @type {string | undefined} */
   refusedWith;
-  /** @type {{ target: string, data: string }[]} */
+  /** @type {{ target: string, data: string, region?: string }[]} */
   posts = [];
   /** @type {Emitted[]} */
   events = [];
@@ -144,15 +153,15 @@ export class Run {
     this.alarmAt = time;
   }
 
-  /** @param {string} target @param {string} data */
-  post(target, data) {
+  /** @param {string} target @param {string} data @param {string} [region] */
+  post(target, data, region) {
     this.#requireWrite("post");
-    this.posts.push({ target, data });
+    this.posts.push({ target, data, region });
   }
 
-  /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
-  postTo(Class, id, method, args) {
-    this.post(this.surroundings.nameOf(Class, id), encodeUse(method, args));
+  /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args @param {string} [region] */
+  postTo(Class, id, method, args, region) {
+    this.post(this.surroundings.nameOf(Class, id), encodeUse(method, args), region);
   }
 
   /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */

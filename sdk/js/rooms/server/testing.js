@@ -6,6 +6,7 @@ import { startApp } from "@trunkline/backend/testing";
 import { gameOf } from "../page/game.js";
 import { TRY_LATER, nameOf } from "../shared/protocol.js";
 import { handlersOf } from "./handlers.js";
+import { describePost } from "./posts.js";
 /** @import { Handlers } from "@trunkline/backend" */
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
 /** @import { Connection, Link } from "../page/link.js" */
@@ -157,19 +158,28 @@ export class TestGame {
   /**
    * Opens a new page for a user, and returns its game object, as `connect` would.
    * @param {User} user an ID such as "ann", or the claims of a token
-   * @param {{ version?: number }} [options]
+   * @param {{ version?: number, region?: string }} [options] `region` is what `caller()` reports for this page, "local" by default
    * @returns {Game<R>}
    */
-  as(user, { version } = {}) {
+  as(user, { version, region } = {}) {
     return gameOf({
       user: typeof user === "string" ? user : user?.user,
       version,
       dial: (room) => (link) => {
         this.#links.add(link);
-        return new KitConnection(() => this.app.join(room, user), link);
+        return new KitConnection(() => this.app.join(room, user, { region }), link);
       },
       call: (link, name, input) => this.#finish(`the call ${name}`, link.call(name, input)),
     });
+  }
+
+  /**
+   * The posts that the rooms have committed so far, oldest first. `region` is where a post asked to open its target, or "". A post to
+   * plain handlers has the method "", and its text as the only argument.
+   * @returns {{ target: string, method: string, args: any[], region: string }[]}
+   */
+  get posts() {
+    return this.app.posts.map(({ target, data, region }) => ({ target, ...describePost(data), region }));
   }
 
   /** Waits until all posts have arrived, including those that they cause. */

@@ -59,7 +59,7 @@ export declare class Host {
      * @returns {Promise<Outcome>}
      */
     runIfPresent(step: Step): Promise<Outcome>;
-    /** Publishes the room's current state to its pages, once that state is committed. @param {Omit<Change, "moment">} [extra] */
+    /** Publishes the room's current state to its pages. @param {Omit<Change, "moment">} [extra] */
     publish(extra?: Omit<Change, "moment">): void;
     /**
      * Reports an error by throwing it inside `room.do`, where the SDK catches it, so that the log, a rollout and the test kit learn of it.

@@ -8,6 +8,8 @@ export declare class Kind {
     version: number;
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     tickEvery: number;
+    /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
+    isOptimistic: boolean;
     hasPostFailed: boolean;
     /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     needsCreate: boolean;

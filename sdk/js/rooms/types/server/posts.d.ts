@@ -5,6 +5,11 @@ export declare function decodeUse(text: string): {
     method: string;
     args: any[];
 } | undefined;
+/** Returns a post's method and arguments. A post to plain handlers has no method, and its text is the argument. @param {Buffer} data */
+export declare const describePost: (data: Buffer) => {
+    method: string;
+    args: any[];
+};
 /**
  * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
  * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room. A post of `postFailed`

@@ -43,21 +43,21 @@ export type Source = {
      */
     watch: (showAll: () => void) => void;
 };
-/** Sends a room's pages their views, events and replies, but only committed ones. So a crash takes back nothing that a player has seen. */
+/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
 export declare class Publisher {
     #private;
     /** The room as of its last commit. */
     committed: Moment;
     /**
      * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
-     * @param {Source} source
+     * @param {Source} source @param {boolean} isOptimistic
      */
-    constructor(room: Room, loaded: Moment, identity: Pick<Down, "version" | "life">, source: Source);
+    constructor(room: Room, loaded: Moment, identity: Pick<Down, "version" | "life">, source: Source, isOptimistic: boolean);
     /**
-     * Sends a change to the pages once it is committed, unless the room leaves this backend first. Call it in the handler that has made it.
+     * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
      * @param {Change} change
      */
     add(change: Change): void;
-    /** Sends each page at most one message, with its replies, its events and its view's update for all committed changes that are unsent. */
+    /** Sends each page at most one message, with its replies, its events and its view's update for all changes that are due. */
     flush(): void;
 }

@@ -2,11 +2,26 @@ import { Refusal } from "../shared/errors.js";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Session } from "@trunkline/backend";
 import type { Asks, Posts, RoomClass } from "../shared/types.js";
+export type PostOptions = {
+    /**
+     * the region in which the post opens its target. It has no effect if it is "", or the target is already placed
+     */
+    region?: string;
+};
+export type CallerInfo = {
+    /**
+     * the region of the node to which the client is connected, or "" if it is unknown
+     */
+    region: string;
+};
 /** @param {RoomClass} Class @param {string} id */
 export declare function construct(Class: RoomClass, id: string): Room & import("../shared/types.js").Definition;
 /**
  * The base of a game's rooms. A room's functions run one at a time. The state, posts, events and alarm of one function take effect
  * together, and not at all if it throws or refuses.
+ *
+ * A class with `static optimistic = true` sends views and events without waiting for the commit, so a crash can take them back. Its calls
+ * still resolve after their commit. Leave it off in a game that reveals secrets or random draws.
  */
 export declare class Room {
     /** The part of the room's name after the colon, or "" for a name without one. @readonly */
@@ -34,6 +49,7 @@ export declare class Room {
      * @overload
      * @param {RoomClass<R>} kind
      * @param {string} [id]
+     * @param {PostOptions} [options]
      * @returns {Posts<R>}
      */
     /**
@@ -41,10 +57,11 @@ export declare class Room {
      * @overload
      * @param {string} name
      * @param {string} text
+     * @param {PostOptions} [options]
      * @returns {void}
      */
-    /** @param {RoomClass<any> | string} kind @param {string} [id] */
-    post<R>(kind: RoomClass<R>, id?: string): Posts<R>;
+    /** @param {RoomClass<any> | string} kind @param {string} [id] @param {PostOptions} [options] */
+    post<R>(kind: RoomClass<R>, id?: string, options?: PostOptions): Posts<R>;
     /**
      * Returns an object with the methods of another room. Calling one sends a post, which runs the method there exactly once and in order,
      * after this room's commit.
@@ -52,6 +69,7 @@ export declare class Room {
      * @overload
      * @param {RoomClass<R>} kind
      * @param {string} [id]
+     * @param {PostOptions} [options]
      * @returns {Posts<R>}
      */
     /**
@@ -59,10 +77,11 @@ export declare class Room {
      * @overload
      * @param {string} name
      * @param {string} text
+     * @param {PostOptions} [options]
      * @returns {void}
      */
-    /** @param {RoomClass<any> | string} kind @param {string} [id] */
-    post(name: string, text: string): void;
+    /** @param {RoomClass<any> | string} kind @param {string} [id] @param {PostOptions} [options] */
+    post(name: string, text: string, options?: PostOptions): void;
     /**
      * Returns an object with the methods of another room. Calling one runs it there, where it may only read, and resolves with its result.
      * This room is blocked until the answer comes. A refusal is thrown.
@@ -86,19 +105,25 @@ export declare class Call<Input, Result> {
 export declare function call<Schema extends StandardSchemaV1, Result>(schema: Schema, run: (input: StandardSchemaV1.InferOutput<Schema>) => Result): Call<StandardSchemaV1.InferInput<Schema>, Result>;
 export declare function call<Result>(run: () => Result): Call<undefined, Result>;
 /**
+ * Returns the client whose call, join or view is running, also after an `await`. Other functions, such as a post's method, `leave`, `alarm`
+ * and `tick`, have no client, so their `region` is "". It throws outside a room's function.
+ * @returns {CallerInfo}
+ */
+export declare function caller(): CallerInfo;
+/**
  * An event that a room sends to its pages, and that is no part of the state. Only pages that are connected get it.
  * @template Data
  */
 export declare class RoomEvent<Data> {
     /**
-     * Sends the event to all users, after the commit of the running function.
+     * Sends the event to all users, together with the running function's changes.
      * @param {Data} data
      * @param {string} [user] deprecated: use `sendTo`, which does not broadcast if the user is undefined
      */
     send(data: Data, user?: string): void;
     /**
-     * Sends the event to one user, after the commit of the running function. It throws if `user` is not a user ID, such as undefined or "".
-     * A user who is offline misses the event.
+     * Sends the event to one user, together with the running function's changes. It throws if `user` is not a user ID, such as undefined
+     * or "". A user who is offline misses the event.
      * @param {string} user
      * @param {Data} data
      */

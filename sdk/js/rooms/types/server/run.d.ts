@@ -11,6 +11,7 @@ export type Moment = {
 export type Caller = {
     user?: string;
     name?: string;
+    region?: string;
     from?: string;
 };
 export type Invocation = {
@@ -48,6 +49,10 @@ export declare const adopt: (member: object, surroundings: Surroundings) => unde
  * @param {object} member
  */
 export declare function runOf(member: object): Run;
+/** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
+export declare function currentRun(): Run | undefined;
+/** @param {Pick<Session, "user" | "name" | "region">} session @returns {Caller} */
+export declare const callerOf: ({ user, name, region }: Pick<Session, "user" | "name" | "region">) => Caller;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
 /**
@@ -72,10 +77,11 @@ export declare class Run {
     isDeleting: boolean;
     /** The code of the last call of `refuse`. @type {string | undefined} */
     refusedWith: string | undefined;
-    /** @type {{ target: string, data: string }[]} */
+    /** @type {{ target: string, data: string, region?: string }[]} */
     posts: {
         target: string;
         data: string;
+        region?: string;
     }[];
     /** @type {Emitted[]} */
     events: Emitted[];
@@ -91,10 +97,10 @@ export declare class Run {
     set state(state: object);
     /** @param {number | null} time */
     setAlarm(time: number | null): void;
-    /** @param {string} target @param {string} data */
-    post(target: string, data: string): void;
-    /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
-    postTo(Class: RoomClass, id: string, method: string, args: unknown[]): void;
+    /** @param {string} target @param {string} data @param {string} [region] */
+    post(target: string, data: string, region?: string): void;
+    /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args @param {string} [region] */
+    postTo(Class: RoomClass, id: string, method: string, args: unknown[], region?: string): void;
     /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
     ask(Class: RoomClass, id: string, method: string, args: unknown[]): Promise<unknown>;
     /** @param {object} event @param {unknown} data @param {string | undefined} user */

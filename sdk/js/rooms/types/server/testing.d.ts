@@ -45,12 +45,24 @@ export declare class TestGame<R extends Rooms> {
     /**
      * Opens a new page for a user, and returns its game object, as `connect` would.
      * @param {User} user an ID such as "ann", or the claims of a token
-     * @param {{ version?: number }} [options]
+     * @param {{ version?: number, region?: string }} [options] `region` is what `caller()` reports for this page, "local" by default
      * @returns {Game<R>}
      */
-    as(user: User, { version }?: {
+    as(user: User, { version, region }?: {
         version?: number;
+        region?: string;
     }): Game<R>;
+    /**
+     * The posts that the rooms have committed so far, oldest first. `region` is where a post asked to open its target, or "". A post to
+     * plain handlers has the method "", and its text as the only argument.
+     * @returns {{ target: string, method: string, args: any[], region: string }[]}
+     */
+    get posts(): {
+        target: string;
+        method: string;
+        args: any[];
+        region: string;
+    }[];
     /** Waits until all posts have arrived, including those that they cause. */
     awaitPosts(): Promise<void>;
     /** Kills the backend, starts another, and waits until the users are back. @param {Rooms} [rooms] a new release for the next backend */

@@ -2,6 +2,7 @@ import type { Down } from "../shared/protocol.js";
 export type User = {
     user: string;
     name: string;
+    region: string;
 };
 export type Viewer = (user: User, before: unknown) => {
     view: unknown;

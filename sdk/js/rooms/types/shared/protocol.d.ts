@@ -81,7 +81,8 @@ export type Down = {
 /** @typedef {Outcome & { n: number }} Reply */
 /** @typedef {[name: string, data?: unknown]} EventMessage */
 /**
- * A room's message to a page, with any of a view or its patches, events, replies and the answer to a sync. All of it has been committed.
+ * A room's message to a page, with any of a view or its patches, events, replies and the answer to a sync. All of it has been committed,
+ * except for an optimistic room's view and events.
  * @typedef {object} Down
  * @property {number} [sync] the number of the sync that it answers
  * @property {number} [version] of the room's kind, in the answer to a sync
