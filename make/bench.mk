@@ -35,7 +35,7 @@ bench-realtime: build-bench test/postgres/node_modules/.package-lock.json ## mea
 	@$(INSTALL_POSTGRES)
 	bin/trunkline-bench realtime $(REALTIME)
 
-bench-world: build-bench test/postgres/node_modules/.package-lock.json ## measure three distant regions beside direct connections (needs root, installs PostgreSQL): make bench-world WORLD="--sdk go --only ticks"
+bench-world: build-bench $(JS_TOOLS) test/postgres/node_modules/.package-lock.json ## measure three distant regions beside direct connections (needs root, installs PostgreSQL): make bench-world WORLD="--sdk go --only ticks"
 	@$(INSTALL_POSTGRES)
 	bin/trunkline-bench world $(WORLD)
 

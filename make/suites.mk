@@ -80,7 +80,7 @@ quick-start: build $(JS_TOOLS) ## follow the README's quick start (needs root)
 	@$(LOGGED) unshare --net sh -c 'ip link set lo up && node --test test/quick-start.test.js'
 
 # The players of test/world run in the test's process, so that gets a network namespace without a route outward.
-world: build ## test places and round trips across three distant regions (needs root)
+world: build $(JS_TOOLS) ## test places and round trips across three distant regions (needs root)
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 6 -exec 'unshare --net' ./test/world
 
 browser: build npm ## test the JavaScript client in Chromium

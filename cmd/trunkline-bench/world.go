@@ -10,7 +10,7 @@ type worldCommand struct {
 	SDK           []string      `default:"go,js" enum:"go,js" help:"Backend SDKs to measure: ${enum}."`
 	Only          []string      `default:"${worldRows}" enum:"${worldRows}" help:"Rows to measure: ${enum}."`
 	Rounds        positiveInt   `default:"1" help:"Number of rounds."`
-	Tries         positiveInt   `default:"3" help:"Number of joins, downloads, acknowledgements or moves, whose median is one figure."`
+	Tries         positiveInt   `default:"3" help:"Number of joins, downloads, acknowledgements, moves or matches, whose median is one figure."`
 	Duration      time.Duration `default:"12s" help:"Duration of each measurement of ticks or busy rooms."`
 	ManyRooms     positiveInt   `default:"200" help:"Number of rooms in the row many-rooms."`
 	Megabytes     positiveInt   `default:"10" help:"Size of the download."`
@@ -24,6 +24,6 @@ type worldCommand struct {
 }
 
 const worldRows = "first-player,far-room,new-room,download,last-mile,ticks,many-rooms,far-store,busy-store," +
-	"restart,pauses,lost-region,cut-line,flapping,storm"
+	"typed-match,restart,pauses,lost-region,cut-line,flapping,storm"
 
 type worldBackendCommand struct{}

@@ -43,6 +43,7 @@ var sharedTrials = []worldTrial{
 	}},
 	{"far-store", (*stage).measureFarStore},
 	{"busy-store", (*stage).measureBusyStore},
+	{"typed-match", (*stage).measureTypedMatch},
 }
 
 func (c *worldCommand) Run(ctx context.Context, out io.Writer) error {

@@ -78,8 +78,9 @@ func (a *App) StartBackendAt(ctx context.Context, node *Node, name, sdk string) 
 		return Backend{}, err
 	}
 	c := subprocess.Command{Name: "backend " + name, Env: []string{configVariable + "=" + string(config)}, WaitReady: true}
-	if sdk == JavaScript {
-		c.Path, c.Args = "node", []string{a.world.config.Script}
+	scripts := map[string]string{JavaScript: a.world.config.Script, TypedRooms: a.world.scriptNamed("typed-backend.mjs")}
+	if script, isJavaScript := scripts[sdk]; isJavaScript {
+		c.Path, c.Args = "node", []string{script}
 		c.Env = append(c.Env, "NODE_EXTRA_CA_CERTS="+a.world.certFile)
 	} else {
 		c.Args = []string{BackendCommand}

@@ -97,6 +97,21 @@ func TestRoomsLandAtTheirCreatorOrInTheNearestRegion(t *testing.T) {
 	}
 }
 
+func TestTypedMatchRunsNearItsPlayersAndNotItsLobby(t *testing.T) {
+	w := startWorld(t, 1)
+	app, err := w.NewApp(t.Context())
+	harness.Check(t, err)
+	for _, r := range w.Regions() {
+		_, err := app.StartBackend(t.Context(), r, TypedRooms)
+		harness.Check(t, err)
+	}
+	for _, r := range []*Region{w.FRA, w.SYD} { // the first players open the lobby
+		played, err := app.PlayTyped(t.Context(), r, 1)
+		harness.Check(t, err)
+		checkBackend(t, "a match of players in "+r.Name, played.Backends[0], r)
+	}
+}
+
 // Proves rule 45.8.
 func TestAlarmWakesARoomWhereItRan(t *testing.T) {
 	w := startWorld(t, 1)
