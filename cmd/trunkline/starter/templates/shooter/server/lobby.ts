@@ -44,10 +44,10 @@ export const lobby: Handlers<Lobby> = {
 
   save: (room) => JSON.stringify(room.data),
 
-  /** A player sends her region. The lobby picks a match, holds a seat there for her, and answers with the match's name. */
-  message({ data }, session, message) {
+  /** Picks a match of the player's region, holds a seat there, and responds with its name. A new match opens near its first player. */
+  message({ data }, session) {
     const { user } = session;
-    const region = String(message).replace(/[^\w.-]/g, "").slice(0, 40);
+    const region = session.region.slice(0, 40); // it becomes part of a room name
 
     // Drop the expired holds on seats, and the player's own too, because an invited friend may have taken that seat.
     data.holds = data.holds.filter((hold) => hold.until > Date.now() && hold.user !== user);

@@ -11,8 +11,8 @@ const MATCH = "match:0000000001-eu";
 const input = (number: number, more = {}) => ({ number, x: 1, y: 0, aim: 0, fire: false, seenTick: 0, ...more });
 
 async function quickMatch(app: TestApp, user: string, region: string) {
-  const player = await app.join("lobby", user);
-  await player.send(region);
+  const player = await app.join("lobby", user, { region });
+  await player.send("find");
   return String(Buffer.from(await player.next()));
 }
 

@@ -10,19 +10,12 @@ export const options = {
   version: VERSION,
 } as const;
 
-async function regionOfNode(node: string) {
-  const response = await fetch(`${node}/discovery/v2/ping`);
-  const regions: { region: string; host: string }[] = await response.json();
-  return regions.find(({ host }) => host === new URL(node).hostname)?.region ?? "";
-}
-
 /** Asks the lobby for a match in the region of the nearest node, and returns its name. */
 export async function quickMatch(nickname: string) {
   const lobby = connect({ ...options, nickname, room: "lobby" });
   await lobby.ready;
 
-  const region = await regionOfNode(lobby.node).catch(() => "");
-  lobby.send(region);
+  lobby.send("find");
   const { value: match } = await lobby[Symbol.asyncIterator]().next(); // the lobby's next message is its answer
 
   void lobby.close();
