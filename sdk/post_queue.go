@@ -66,8 +66,12 @@ func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
 	q.inFlight = len(batch.Posts)
 }
 
-// region returns the region in which the next try opens the target: the first that one of the posts names, or "".
+// region returns the region in which the next try opens the target: the first that one of the posts names, or "". It is also "" after
+// a backend did not know the target's kind, because a rollout may not have reached that region.
 func (q *postQueue) region() string {
+	if q.pause > 0 && strings.HasPrefix(q.problem, wire.ReasonUnknownKind) {
+		return ""
+	}
 	for i := range q.posts {
 		if q.posts[i].Region != "" {
 			return q.posts[i].Region

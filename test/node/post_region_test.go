@@ -15,9 +15,9 @@ import (
 )
 
 // startPoster starts a backend whose rooms post or release themselves on request. It sends its name to handled for each post.
-func (f *homesFixture) startPoster(t *testing.T, n *harness.Node, name string, bucket *membucket.Bucket, handled chan<- string) {
+func (f *homesFixture) startPoster(t *testing.T, n *harness.Node, name string, bucket *membucket.Bucket, handled chan<- string, kinds ...string) {
 	cfg := sdk.BackendConfig{BackendName: name, Addrs: []string{n.Tunnel}, Plain: true, Secret: sdk.Secret(f.app.Secret), Store: bucket}
-	backend, err := sdk.NewBackend(cfg, sdk.Handlers{
+	handlers := sdk.Handlers{
 		Save: func(*sdk.Room) ([]byte, error) { return []byte("state"), nil },
 		Request: func(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.Caller) {
 			query := req.URL.Query()
@@ -35,7 +35,12 @@ func (f *homesFixture) startPoster(t *testing.T, n *harness.Node, name string, b
 			handled <- name
 			return nil
 		},
-	})
+	}
+	byKind := map[string]sdk.Handlers{}
+	for _, kind := range kinds {
+		byKind[kind] = handlers
+	}
+	backend, err := sdk.NewBackend(cfg, sdk.Handlers{Kinds: byKind})
 	harness.Check(t, err)
 	harness.Go(t, func(ctx context.Context) { _ = backend.Run(ctx) }) // a failure shows as a missing backend
 	f.nodes.WaitAll(name, func(n *harness.Node) bool {
@@ -63,15 +68,16 @@ func TestPostOpensOnlyANewRoomInItsRegion(t *testing.T) {
 		}
 	}
 
-	f.startPoster(t, f.eu, "eu-1", bucket, handled)
-	expect("early", "us", "eu-1") // the region has no backend yet
-	f.startPoster(t, f.us, "us-1", bucket, handled)
-	expect("plain", "", "eu-1")
+	f.startPoster(t, f.eu, "eu-1", bucket, handled, "lobby", "match", "duel")
+	expect("match:early", "us", "eu-1") // the region has no backend yet
+	f.startPoster(t, f.us, "us-1", bucket, handled, "lobby", "match")
+	expect("match:plain", "", "eu-1")
 	expect("match", "US", "us-1")
 	expect("match", "eu", "us-1")
-	for _, target := range []string{"lost1", "lost2", "lost3", "lost4"} { // either backend would be a random choice
+	for _, target := range []string{"match:1", "match:2", "match:3", "match:4"} { // either backend would be a random choice
 		expect(target, "nowhere", "eu-1")
 	}
+	expect("duel:1", "us", "eu-1") // as during a rollout, the region's backend lacks the kind
 
 	f.awaitBackend(t, "match", "us-1")
 	request("match", "/")

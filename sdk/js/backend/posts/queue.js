@@ -1,4 +1,5 @@
 import { batchHeadSize, batchedSize } from "./posts.js";
+import { UNKNOWN_KIND_REASON } from "../room/kinds.js";
 import { MAX_RETRY_MS, RETRY_TIME_MS } from "../room/retries.js";
 import { nextPause } from "../pacing/backoff.js";
 /** @import { Post } from "./posts.js" */
@@ -45,8 +46,12 @@ export class PostQueue {
     return this.posts.slice(0, count);
   }
 
-  /** The region in which the next try opens the target: the first that one of the posts names. */
+  /**
+   * The region in which the next try opens the target: the first that one of the posts names. There is none after a backend did not know
+   * the target's kind, because a rollout may not have reached that region.
+   */
   get region() {
+    if (this.problem.includes(UNKNOWN_KIND_REASON)) return undefined;
     return this.posts.find((post) => post.region)?.region;
   }
 

@@ -18,7 +18,10 @@ export declare class PostQueue {
     constructor(id: string);
     /** Returns the oldest posts that fit into one batch, and at least one, for the next try. @param {string} name the sender's */
     nextBatch(name: string): Post[];
-    /** The region in which the next try opens the target: the first that one of the posts names. */
+    /**
+     * The region in which the next try opens the target: the first that one of the posts names. There is none after a backend did not know
+     * the target's kind, because a rollout may not have reached that region.
+     */
     get region(): string | undefined;
     /** @param {Post[]} batch */
     noteUnanswered(batch: Post[]): void;
