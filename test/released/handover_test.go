@@ -128,6 +128,7 @@ func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 				exchangePosts(t, old)
 			case "2b01da55":
 				exchangePosts(t, old)
+				sendRegionalPosts(t, old)
 				passTypedRoom(t, old)
 			}
 		})

@@ -10,10 +10,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // senders are the rooms that post to counterRoom, with the method of the request that makes them do so.
@@ -57,6 +59,45 @@ func exchangePosts(t *testing.T, old oldRelease) {
 			}
 			r.expectPostsOn(target)
 		})
+	}
+}
+
+// sendRegionalPosts has an SDK or a node that predates the regions of posts deliver stored posts that name one.
+func sendRegionalPosts(t *testing.T, old oldRelease) {
+	newGo, newJS := newCounters(t)
+	for _, c := range []struct {
+		sender counterProgram
+		node   string
+	}{{old.goCounter, harness.Binary(t)}, {old.jsCounter, harness.Binary(t)}, {newGo, old.trunkline}, {newJS, old.trunkline}} {
+		t.Run("posts with a region from "+c.sender.name, func(t *testing.T) {
+			t.Parallel()
+			r := newTravelingRoom(t, c.node)
+			for sender := range senders {
+				r.storeRegionalPost(sender)
+			}
+			backend := r.start(c.sender, shortRejoinWait)
+			r.token = r.app.IssueToken(r.T, r.node, "ann")
+			for sender := range senders {
+				r.expectStatus(http.MethodGet, sender, http.StatusOK)
+			}
+			r.expectPostsOn(backend)
+		})
+	}
+}
+
+// storeRegionalPost leaves one of the senders in the store, with an unsent post to counterRoom.
+func (r *travelingRoom) storeRegionalPost(sender string) {
+	id, err := wire.RoomOf(wire.AppID{}, sender) // these names are IDs
+	harness.Check(r, err)
+	writer, _, err := store.Open(r.Context(), store.Dir(r.dir), id, 1)
+	harness.Check(r, err)
+
+	post := wire.BatchedPost{Number: wire.PostNumber{Epoch: 1, Counter: 1}, Time: time.Now().UnixMilli(), Data: []byte("hello")}
+	outbox := store.Outbox{LastCounter: 1, Posts: []store.Post{{BatchedPost: post, Target: counterRoom, Region: "syd"}}}
+	if senders[sender] == http.MethodDelete {
+		harness.Check(r, writer.DeleteLeaving(r.Context(), store.Remains{Outbox: outbox}))
+	} else {
+		harness.Check(r, writer.Commit(r.Context(), store.State{Content: []byte("{}"), Outbox: outbox}))
 	}
 }
 
