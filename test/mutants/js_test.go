@@ -30,6 +30,8 @@ var jsMutants = []mutant{
 	{"JS: a backend probes before it registers", "sdk/js/backend/tunnel/tunnel.js", "frame.code === TRY_LATER", "false", "leave", "no registration"},
 	{"JS: a typed room stores its replies", "sdk/js/rooms/server/calls.js", "replies.add(user, page, reply);", "", "slow/typed-crash", "every result"},
 	{"JS: a typed room's pages wait for the commit", "sdk/js/rooms/server/publisher.js", "this.#room.committed()", "Promise.resolve(true)", "slow/typed-crash", "every result"},
+	{"JS: an optimistic room's replies wait for the commit", "sdk/js/rooms/server/lead.js", "return { moment, events };", "return change;", "slow/typed-crash", "results are exact"},
+	{"JS: an optimistic room's life waits for the commit", "sdk/js/rooms/server/lead.js", "#held = new Set();", "#held;", "typed-optimistic", "neither its life"},
 }
 
 // checkJS runs the mutant's tests in a copy of the JavaScript SDK. They must pass without the mutation, and fail with it.

@@ -87,8 +87,17 @@ func passTypedRoom(t *testing.T, old oldRelease) {
 	const script = "../formats/testdata/typed.mjs"
 	oldRooms := counterProgram{name: "old", command: []string{"node", script, old.checkout}}
 	newRooms := counterProgram{name: "new", command: []string{"node", script, root}}
+	optimisticRooms := counterProgram{name: "optimistic", command: []string{"env", "OPTIMISTIC=1", "node", script, root}}
 
-	for node, programs := range map[string][2]counterProgram{harness.Binary(t): {oldRooms, newRooms}, old.trunkline: {newRooms, oldRooms}} {
+	for _, c := range []struct {
+		node     string
+		programs [2]counterProgram
+	}{
+		{harness.Binary(t), [2]counterProgram{oldRooms, newRooms}},
+		{old.trunkline, [2]counterProgram{newRooms, oldRooms}},
+		{harness.Binary(t), [2]counterProgram{oldRooms, optimisticRooms}},
+	} {
+		node, programs := c.node, c.programs
 		t.Run("typed room from "+programs[0].name+" to "+programs[1].name, func(t *testing.T) {
 			t.Parallel()
 			g := &typedGame{travelingRoom: newTravelingRoom(t, node)}

@@ -1,4 +1,5 @@
 // A backend with typed rooms, on the packages of the given checkout. APP_SECRET has its secret. With "failing", posts throw.
+// With the variable OPTIMISTIC, its rooms are optimistic.
 //
 //   node typed.mjs CHECKOUT NAME NODE STORE [failing]
 
@@ -12,6 +13,7 @@ const { Room, call, event, refuse, serve } = await import(pathToFileURL(`${check
 const anything = { "~standard": { version: 1, vendor: "test", validate: (value) => ({ value }) } };
 
 class Bag extends Room {
+  static optimistic = Boolean(process.env.OPTIMISTIC);
   version = 2;
   state = { items: [], joins: 0, unused: true };
   added = event();

@@ -23,6 +23,14 @@ class Dice extends Room {
   });
 }
 
+class OptimisticDice extends Dice {
+  static optimistic = true;
+  /** No later patch would remove a lost token from the whole list, so it exposes a client that has not converged. */
+  view() {
+    return { ...super.view(), tokens: this.state.log.map(([, , token]) => token) };
+  }
+}
+
 class Ledger extends Room {
   state = { tokens: [] };
   record(token) {
@@ -32,6 +40,7 @@ class Ledger extends Room {
 
 /** Enough time for all that the backend has sent to reach the pages. */
 const LAST_WORDS_MS = 50;
+const isOptimistic = process.env.OPTIMISTIC === "true", MAX_DELAY_MS = isOptimistic ? 60 : 10;
 const bucket = directoryBucket(process.env.STORE_DIR);
 let killAt;
 process.on("message", (moment) => killAt = moment);
@@ -39,7 +48,7 @@ process.on("disconnect", () => process.exit());
 
 async function pause(moment, data) {
   const dies = killAt === moment && data.includes('"log":');
-  await sleep(dies ? LAST_WORDS_MS : 10 * Math.random());
+  await sleep(dies ? LAST_WORDS_MS : MAX_DELAY_MS * Math.random());
   if (dies) process.kill(process.pid, "SIGKILL");
 }
 
@@ -52,6 +61,6 @@ const store = {
     return created;
   },
 };
-const backend = serve({ dice: Dice, ledger: Ledger }, { store, log: { info() {}, warn() {}, error() {} } });
+const backend = serve({ dice: isOptimistic ? OptimisticDice : Dice, ledger: Ledger }, { store, log: { info() {}, warn() {}, error() {} } });
 await backend.ready;
 process.send("ready");
