@@ -33,6 +33,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project.checkCloneWithoutProgram()
 	t.Run("compose", func(t *testing.T) { checkCompose(t, project.dir) })
 	project.instrumentRooms()
+	project.instrumentStore()
 	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev", "--", "--port", "0"), nil)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
 	ann, bob := browser.OpenStarter(t, url), browser.OpenStarter(t, url)
@@ -53,8 +54,9 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.WaitUntil(`$$("[data-mark]").length === 1 && $(".board :nth-child(2) > :nth-child(2)").dataset.mark === "last" && !$(".find")`)
 	project.checkNobodyLeft()
 	project.checkBrokenRoom(ann)
+	project.checkLostMoves(ann, bob)
 	ann.Reload()
-	ann.WaitText("h2", "Your turn") // she still has her seat, and her join has followed the commit of the last move
+	ann.WaitText("h2", "Your turn") // she still has her seat
 	if !project.stores(first) {
 		t.Errorf("the store has no record of match %s", first)
 	}
@@ -96,6 +98,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.WaitUntil(fmt.Sprintf(`location.hash = %q`, second))
 	ann.WaitText("h2", "This match is over")
 
+	project.checkDistantOpponent(ann, bob)
 	project.checkEndlessLoop()
 	project.interruptDev()
 	project.checkDebugger()

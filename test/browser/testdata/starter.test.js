@@ -51,6 +51,23 @@ test("the lobby pairs players who click at once, and a second click leads to the
   assert.deepEqual([await find(game, "ann"), await find(game, "bob"), await find(game, "eve")], ids);
 });
 
+test("a distant player who was away is paired after coming back, and the spare match is deleted", async (t) => {
+  const game = await start(t), ann = game.as("ann", { region: "fra" }), id = await ann.lobby().find();
+  await (await enter(game, "ann", id)).close();
+  await game.awaitPosts();
+  const bob = game.as("bob", { region: "syd" }), spare = bob.match(await bob.lobby().find());
+  await spare.joined;
+  await game.fireAlarm("lobby");
+  assert.deepEqual((await listed(game)).map(usersOf), [["ann"], ["bob"]]);
+
+  await enter(game, "ann", id);
+  await game.awaitPosts();
+  await game.fireAlarm("lobby");
+  assert.deepEqual((await listed(game)).map(usersOf), [["ann", "bob"]]);
+  await until(spare, ({ status }) => status === "closed");
+  assert.deepEqual([spare.error.code, await game.do("lobby", "", (lobby) => lobby.alarmAt)], ["deleted", null]);
+});
+
 test("of those who follow one invitation, one gets the seat", async (t) => {
   const game = await start(t), id = await find(game, "ann"), ann = await enter(game, "ann", id);
   const outcomes = await Promise.allSettled(["bob", "eve", "joe"].map((user) => game.as(user).lobby().sit(id)));

@@ -1,11 +1,14 @@
 // The lobby lists the open matches, and gives out their seats. Its functions run one at a time, so no seat is given twice.
 import { randomBytes } from "node:crypto";
-import { Room, call, refuse } from "@trunkline/rooms";
+import { Room, call, caller, refuse } from "@trunkline/rooms";
 import { z } from "zod";
-import { type Player, VERSION } from "./game.ts";
+import { type Player, type User, VERSION } from "./game.ts";
 import { Match } from "./match.ts";
 
-type Listing = { id: string; players: Player[] };
+type Listing = { id: string; region: string; players: Player[] };
+
+/** How often the lobby pairs waiting players across regions. */
+const PAIR_EVERY_MS = 5000;
 
 export class Lobby extends Room {
   version = VERSION;
@@ -17,13 +20,13 @@ export class Lobby extends Room {
     if (this.id) return refuse("only-one-lobby"); // each other ID would open another lobby
   }
 
-  /** Returns the ID of the user's match. A user without one joins a player who waits, or else opens a new match. */
+  /** Returns the ID of the user's match. A user without one joins a waiting player in the same region, or else opens a new match. */
   find = call(() => {
     const own = this.#ownMatch();
     if (own) return own.id;
 
-    const free = this.state.matches.find((match) => this.#awaitsOpponent(match));
-    return free ? this.#takeSeat(free) : this.#openMatch();
+    const nearby = this.#waiting().find((match) => match.region === caller().region);
+    return nearby ? this.#takeSeat(nearby, this.#player()) : this.#openMatch();
   });
 
   /** Takes the free seat of a particular match. It refuses if there is no such seat, or if the user already has a match. */
@@ -32,8 +35,23 @@ export class Lobby extends Room {
     const hasFreeSeat = match?.players.length === 1;
     if (!hasFreeSeat || this.#ownMatch()) return refuse("no-seat");
 
-    this.#takeSeat(match);
+    this.#takeSeat(match, this.#player());
   });
+
+  /** Pairs the players who found nobody in their own region. The later one of each pair moves to the earlier one's match. */
+  alarm() {
+    const waiting = this.#waiting();
+    while (waiting.length >= 2) {
+      const [kept, cancelled] = waiting.splice(0, 2);
+      const { user, name } = cancelled.players[0];
+      this.#takeSeat(kept, { user, name });
+      this.unlist(cancelled.id);
+      this.post(Match, cancelled.id).cancel();
+    }
+
+    const unpaired = this.state.matches.filter(({ players }) => players.length === 1);
+    if (unpaired.length >= 2) this.alarmAt = Date.now() + PAIR_EVERY_MS; // a player who is away may come back
+  }
 
   // Matches post to `setOnline` when a player comes or goes, and to `unlist` when they end. Pages cannot reach these, as they are no calls.
   setOnline(id: string, user: string, online: boolean) {
@@ -47,23 +65,25 @@ export class Lobby extends Room {
 
   #openMatch() {
     const id = randomBytes(5).toString("hex");
-    this.state.matches.push({ id, players: [{ ...this.#caller(), online: true }] });
-    this.post(Match, id).create(this.#caller());
+    const { region } = caller();
+    this.state.matches.push({ id, region, players: [{ ...this.#player(), online: true }] });
+    this.post(Match, id, { region }).create(this.#player());
+    this.alarmAt ??= Date.now() + PAIR_EVERY_MS;
     return id;
   }
 
-  #takeSeat(match: Listing) {
-    match.players.push({ ...this.#caller(), online: true });
-    this.post(Match, match.id).start(this.#caller());
+  #takeSeat(match: Listing, player: User) {
+    match.players.push({ ...player, online: true });
+    this.post(Match, match.id).start(player);
     return match.id;
   }
 
-  /** Reports whether a match has only one player, who is online both there and in the lobby. */
-  #awaitsOpponent({ players: [first, second] }: Listing) {
-    return !second && first.online && this.online.includes(first.user);
+  /** Returns the matches with only one player, who is online both there and in the lobby. */
+  #waiting() {
+    return this.state.matches.filter(({ players: [first, second] }) => !second && first.online && this.online.includes(first.user));
   }
 
-  #caller() {
+  #player() {
     return { user: this.user, name: this.userName };
   }
 

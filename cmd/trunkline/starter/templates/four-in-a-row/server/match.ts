@@ -5,6 +5,7 @@ import { Lobby } from "./lobby.ts";
 
 /** One game between two players. Everyone else who joins the room watches. */
 export class Match extends Room {
+  static optimistic = true; // players see a move before it is saved; remove this if your game reveals secrets or random draws
   version = VERSION;
   state = newGame();
 
@@ -38,6 +39,8 @@ export class Match extends Room {
     this.state.players.push(second);
     this.#restartClock();
   }
+
+  cancel() { this.delete(); } // the lobby has moved the only player to another match
 
   join() { this.post(Lobby).setOnline(this.id, this.user, true); }
 

@@ -21,3 +21,27 @@ test("two players meet, and their match goes on after a crash", async (t) => {
   await ann.match(id).drop({ column: 0, moves: 6 });
   assert.equal(bob.match(id).state?.result, "ann wins");
 });
+
+test("a player gets an opponent in the same region, and their match opens there", async (t) => {
+  const game = await startGame(t, rooms);
+  const far = await game.as("ann", { region: "fra" }).lobby().find();
+  const near = await game.as("bob", { region: "syd" }).lobby().find();
+
+  assert.notEqual(near, far);
+  assert.equal(await game.as("eve", { region: "syd" }).lobby().find(), near);
+  await game.awaitPosts();
+  assert.equal(game.posts.find(({ target }) => target === `match:${near}`)?.region, "syd");
+});
+
+test("players who find nobody in their own region play each other", async (t) => {
+  const game = await startGame(t, rooms);
+  const ann = game.as("ann", { region: "fra" });
+  const bob = game.as("bob", { region: "syd" });
+  const id = await ann.lobby().find();
+  await bob.lobby().find();
+
+  await game.fireAlarm("lobby");
+  await game.awaitPosts();
+  assert.equal(await bob.lobby().find(), id);
+  assert.equal((await bob.match(id).joined).seat, 1);
+});

@@ -27,6 +27,12 @@ export function App() {
     if (wantsSeat) sit(id).catch(showFailure);
   }, [wantsSeat, id, sit]);
 
+  // The lobby may move a waiting player to a match in another region, and then unlists the match in the URL.
+  const movedTo = id && !shown ? own?.id : undefined;
+  useEffect(() => {
+    if (movedTo) location.replace(`#${movedTo}`);
+  }, [movedTo]);
+
   const goToMatch = () => find().then((found) => location.assign(`#${found}`), showFailure);
   const findButton = (label: string) => <button className="find" disabled={status !== "connected"} onClick={goToMatch}>{label}</button>;
 

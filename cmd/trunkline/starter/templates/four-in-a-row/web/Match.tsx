@@ -1,3 +1,4 @@
+import { isRefusal } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
 import { type ReactNode, useEffect, useState } from "react";
 import { type Player, ROWS, cell, turnOf } from "../server/game.ts";
@@ -43,13 +44,19 @@ function Board({ state, enabled, onDrop }: BoardProps) {
   </div>;
 }
 
+/** A move is refused if a crash took back the move before it. Discard it, or a reload could play it in a different position. */
+function onMoveFailed(error: unknown) {
+  if (isRefusal(error) && error.code === "not-your-turn") history.replaceState(null, "");
+  showFailure(error);
+}
+
 export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
   const { state, status, waiting, error, drop } = useRoom(game.match, id);
   useEffect(() => {
     scrollTo(0, 0);
 
     // A reload may have lost the last move, so the page repeats it. The match refuses a move that it already has.
-    if (history.state?.move) drop(history.state.move).catch(showFailure);
+    if (history.state?.move) drop(history.state.move).catch(onMoveFailed);
   }, [drop]);
 
   if (!state || status === "outdated") return <h2><Notice status={status} waiting={waiting} error={error} /></h2>;
@@ -57,7 +64,7 @@ export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
   const dropInto = (column: number) => {
     const move = { column, moves: state.moves };
     history.replaceState({ move }, ""); // the history survives a reload, unlike an open call
-    drop(move).catch(showFailure);
+    drop(move).catch(onMoveFailed);
   };
 
   const { players, seat, result, timeLeft } = state;
