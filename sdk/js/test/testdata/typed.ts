@@ -1,6 +1,6 @@
 // It compiles beside the trading example. Each line that ends in a comment with "error:" must fail, with a message that has that text.
 
-import { Room, call, event, refuse, serve } from "@trunkline/rooms";
+import { Room, call, caller, event, refuse, serve } from "@trunkline/rooms";
 import { type View, connect, isRefusal, watchRoom } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
 import { startGame } from "@trunkline/rooms/testing";
@@ -9,6 +9,7 @@ import { z } from "zod";
 import { Bag, Guild } from "./rooms.ts";
 
 class Table extends Room {
+  static optimistic = true;
   state = { hands: {} as Record<string, number[]>, turn: 0 };
   played = event<{ card: number }>();
   ended = event();
@@ -23,6 +24,8 @@ class Table extends Room {
     this.post(Bag, "ann").answered("id", "yes"); // error: 'string' is not assignable to parameter of type 'boolean'
     this.post(Bag, "ann").answered("id"); // error: Expected 2 arguments
     this.post(Bag, "ann").offer({}); // error: NotAMethod
+    this.post(Bag, "ann", { region: caller().region }).has("sword");
+    this.post(Bag, "ann", { regoin: "syd" }); // error: No overload matches
     this.post(Guild).join(); // error: Property 'join' does not exist
     this.post(Bag, "ann").has("sword").valueOf(); // error: does not exist on type 'void'
     (await this.ask(Bag, "ann").has("sword")).toUpperCase(); // error: does not exist on type 'boolean'
@@ -35,6 +38,7 @@ class Table extends Room {
 
 /** It and the table return each other's answers. */
 class Bank extends Room {
+  static optimistic = "a game's own static";
   rate() { return 2; }
   count = call(() => this.ask(Table, "1").seats());
 }
