@@ -26,7 +26,7 @@ func TestPostFramesReachBothEnds(t *testing.T) {
 		up.Post(9, wire.PostRequest{Target: "top", Batch: make([]byte, wire.MaxPostPayload-4)})
 		up.Release()
 		p.backend.Flush()
-		want := []string{"post {7 2 9} top 33020", "released 7 2"}
+		want := []string{"post {7 2 9} top 33084", "released 7 2"}
 		if got := p.sink.await(t, len(want)); !slices.Equal(got, want) {
 			t.Errorf("the node got %q, want %q", got, want)
 		}
