@@ -31,12 +31,16 @@ func TestPlayersKeepTheirRegionsThroughACrash(t *testing.T) {
 	players := map[string]*sdktest.Player{
 		"syd": app.JoinFrom("syd", "lobby", "ann"), "fra": app.JoinFrom("fra", "lobby", "ann"), "local": app.Join("lobby", "bob"),
 	}
-	app.Crash()
-	for region, p := range players {
-		if first, second := p.Next(), p.Next(); first != region || second != region {
-			t.Errorf("the player in %s joined from %q and then from %q", region, first, second)
+	expectJoins := func(when string) {
+		for region, p := range players {
+			if got := p.Next(); got != region {
+				t.Errorf("%s the crash, the player in %s joined from %q", when, region, got)
+			}
 		}
 	}
+	expectJoins("before")
+	app.Crash()
+	expectJoins("after")
 }
 
 func TestKitListsEachPostOnceWithItsRegion(t *testing.T) {

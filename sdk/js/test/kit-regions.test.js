@@ -27,10 +27,12 @@ test("each player keeps its region through a reconnect and a crash", async (t) =
   const app = await startApp(t, handlers, OPTIONS);
   for (const region of ["syd", "fra", ""]) {
     const ann = await app.join("lobby", "ann", { region });
+    assert.equal(await ann.next(), `join ${region}`);
     await ann.drop();
     await ann.reconnect();
+    assert.equal(await ann.next(), `reconnect ${region}`);
     await app.crash();
-    for (const handler of ["join", "reconnect", "join"]) assert.equal(await ann.next(), `${handler} ${region}`);
+    assert.equal(await ann.next(), `join ${region}`);
   }
   await assert.rejects(app.join("lobby", "bob", { region: 7 }), /region must be a string/);
   await assert.rejects(app.join("lobby", "bob", { regoin: "syd" }), /unknown option regoin/);
