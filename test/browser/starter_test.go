@@ -41,8 +41,10 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	// A phone can reach only the page's port, and must not read the node's data there.
 	ann.WaitText("nav", "Matches: 0")
 	ann.WaitUntil(`performance.getEntriesByType("resource").every(({ name }) => name.startsWith(location.origin))`)
-	harness.Check(t, os.WriteFile(filepath.Join(project.dir, ".trunkline", "rooms", "secret"), nil, 0o600))
-	ann.WaitUntil(`(() => { const r = new XMLHttpRequest(); r.open("GET", "/.trunkline/rooms/secret", false); r.send(); return r.status === 403 })()`)
+	for _, secret := range []string{"/.trunkline/rooms/secret", "/deploy.env"} {
+		harness.Check(t, os.WriteFile(filepath.Join(project.dir, secret), nil, 0o600))
+		ann.WaitUntil(`(() => { const r = new XMLHttpRequest(); r.open("GET", "` + secret + `", false); r.send(); return r.status === 403 })()`)
+	}
 
 	first := ann.Pair(bob)
 	ann.Drop(0, 0)

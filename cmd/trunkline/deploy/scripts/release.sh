@@ -22,7 +22,11 @@ install_release() {
 
 export_release() { tar --create --gzip --directory "$releases/$1" server web | base64 -w 0; }
 
-show_log() { journalctl --no-pager --output cat --lines 30 --unit "game@$1" >&2 || true; }
+# show_log RELEASE omits repeated lines, deep stack frames and empty fields, which would crowd out an error's message.
+show_log() {
+  journalctl --no-pager --output cat --lines 500 --unit "game@$1" |
+    awk '{ frames = /^ +at / ? frames + 1 : 0 } frames < 3 && !/: undefined,?$/ && !seen[$0]++' | tail -n 35 >&2 || true
+}
 
 # start_backend RELEASE NODE [drained] returns when the backend has connected. It is enabled first, because it may get rooms that only it
 # can load. The backends that setup.sh's unit has started have no node in their names.
