@@ -242,6 +242,7 @@ function adviceFor(error) {
   if (/CERT|SIGNATURE/.test(code)) {
     return "the database's certificate is not trusted, so download your provider's CA certificate, and add sslrootcert=FILE to the URL";
   }
+  if (/channel_binding/.test(error?.message)) return "turn on TLS and SCRAM passwords at the database, or remove that parameter";
   if (/does not support SSL/.test(error?.message)) return "turn on TLS at the database, or set sslmode=disable in the URL";
   return "make sure that it runs, and check the address and the credentials";
 }

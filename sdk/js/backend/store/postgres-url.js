@@ -1,0 +1,126 @@
+// Parses a database URL as libpq and `trunkline store` do. The parser of pg gives several TLS parameters another meaning.
+// No error repeats the URL, which may contain a password.
+
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import tls from "node:tls";
+import { identityCheckFor } from "../network/identity.js";
+
+/** @typedef {Record<string, string | undefined>} Parameters */
+
+const URL_PATTERN = /^postgres(?:ql)?:\/\/(?:([^/:]*)(?::([^/]*))?@)?(\[[^\]/]+\]|[^/?:@]*)(?::(\d*))?(?:\/([^?@]*))?(?:\?([^@]*))?$/;
+const URL_ADVICE = 'use postgres://USER:PASSWORD@HOST:PORT/DATABASE with a single host, and percent-encode any of "@/?#%" in its parts';
+const SSL_MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
+/** Ignoring one of these would select another database or weaken a check. */
+const UNSUPPORTED = ["service", "passfile", "require_auth"];
+/** pg itself reads PGUSER, PGPASSWORD and the other variables that are unrelated to TLS. */
+const VARIABLES = {
+  host: "PGHOST", options: "PGOPTIONS", connect_timeout: "PGCONNECT_TIMEOUT", channel_binding: "PGCHANNELBINDING",
+  sslmode: "PGSSLMODE", sslrootcert: "PGSSLROOTCERT", sslcert: "PGSSLCERT", sslkey: "PGSSLKEY", sslpassword: "PGSSLPASSWORD",
+  sslnegotiation: "PGSSLNEGOTIATION",
+};
+
+/** @param {string} problem */
+const invalid = (problem) => new TypeError(`invalid database URL: ${problem}`);
+
+/**
+ * Returns the options for a Client of pg, the values of its `ssl` option in the order in which to try them, and the URL's connect_timeout.
+ * @param {string} url
+ */
+export function parsePostgresURL(url) {
+  const given = parametersOf(url);
+  const { host = "localhost", port, user, password, dbname, application_name, channel_binding = "prefer", connect_timeout = "0" } = given;
+
+  const unsupported = UNSUPPORTED.find((name) => given[name]);
+  if (unsupported) throw invalid(`the pg driver does not support ${unsupported}, so remove it`);
+  if (host.includes(",")) throw invalid("the pg driver supports only one host, so use a name that points to the primary");
+  if (port && !(Number(port) >= 1 && Number(port) <= 65535)) throw invalid("the port must be between 1 and 65535");
+  if (!["disable", "prefer", "require"].includes(channel_binding)) throw invalid("channel_binding must be disable, prefer or require");
+  if (!/^\d+$/.test(connect_timeout)) throw invalid("connect_timeout must be a number of seconds");
+
+  const sslChoices = host.startsWith("/") ? [false] : sslChoicesFor(host, given);
+  const client = {
+    host, port, user, password, database: dbname ?? given.database, application_name, options: serverOptions(given),
+    sslnegotiation: sslChoices[0] ? given.sslnegotiation : "postgres", enableChannelBinding: channel_binding === "require",
+  };
+  return { client, sslChoices, connectTimeoutMs: Number(connect_timeout) * 1000 };
+}
+
+/** Merges the environment, the URL's parts and its query, of which the last wins. @param {string} url @returns {Parameters} */
+function parametersOf(url) {
+  const match = typeof url === "string" && URL_PATTERN.exec(url.trim());
+  if (!match) throw invalid(URL_ADVICE);
+
+  const [, user, password, host, port, dbname, query = ""] = match;
+  const parts = Object.entries({ user, password, host: host.replace(/^\[|\]$/g, ""), port, dbname });
+  // URLSearchParams would turn a plus sign into a space.
+  const pairs = query.split("&").map((pair) => pair === "ssl=true" ? ["sslmode", "require"] : pair.split(/=(.*)/s));
+  const variables = Object.entries(VARIABLES).map(([name, variable]) => [name, process.env[variable]]);
+  try {
+    const decoded = [...parts, ...pairs].map(([name, value = ""]) => [name, decodeURIComponent(value)]);
+    return Object.fromEntries([...variables, ...decoded].filter(([, value]) => value));
+  } catch {
+    throw invalid(URL_ADVICE);
+  }
+}
+
+/** Adds the settings that select a table to `options`, because pg would drop them. @param {Parameters} given */
+function serverOptions(given) {
+  const settings = ["search_path", "role"].filter((name) => given[name]).map((name) => `-c ${name}=${given[name]?.replace(/[\\\s]/g, "\\$&")}`);
+  return [given.options ?? "", ...settings].join(" ").trim() || undefined;
+}
+
+/** @param {string} host @param {Parameters} given @returns {(tls.ConnectionOptions | false)[]} */
+function sslChoicesFor(host, given) {
+  const roots = given.sslrootcert ?? defaultFile("root.crt");
+  let mode = given.sslmode === "no-verify" ? "require" : given.sslmode ?? "prefer";
+  if (!SSL_MODES.includes(mode)) throw invalid(`sslmode must be one of ${SSL_MODES.join(", ")}`);
+  if (mode === "prefer" && given.sslnegotiation === "direct") mode = "require";
+  if (mode === "require" && roots) mode = "verify-ca";
+  if (roots === "system") mode = "verify-full"; // anyone can get a certificate from a public CA, so only the name proves anything
+  if (mode === "disable") return [false];
+
+  const ssl = {
+    secureContext: secureContextFor(roots, given),
+    rejectUnauthorized: mode.startsWith("verify"),
+    checkServerIdentity: mode === "verify-full" ? identityCheckFor(host) : () => undefined,
+  };
+  if (mode === "allow") return [false, ssl];
+  return mode === "prefer" ? [ssl, false] : [ssl];
+}
+
+/** @param {string | undefined} roots @param {Parameters} given */
+function secureContextFor(roots, { sslcert = defaultFile("postgresql.crt"), sslkey = defaultFile("postgresql.key"), sslpassword }) {
+  if (!sslcert !== !sslkey) throw invalid("set both sslcert and sslkey, or neither");
+  const ca = !roots || roots === "system" ? systemRoots() : readPEM("sslrootcert", roots);
+  const own = sslcert && sslkey ? { cert: readPEM("sslcert", sslcert), key: readPEM("sslkey", sslkey), passphrase: sslpassword } : {};
+  try {
+    return tls.createSecureContext({ ca, ...own });
+  } catch (error) {
+    throw invalid(`load sslcert and sslkey: ${Object(error).message}`);
+  }
+}
+
+/** Before 22.15, Node cannot read the system's CAs, and trusts its bundled ones and NODE_EXTRA_CA_CERTS. @returns {string[] | undefined} */
+function systemRoots() {
+  const { getCACertificates } = Object(tls);
+  return getCACertificates && [...new Set([...getCACertificates("default"), ...getCACertificates("system")])];
+}
+
+/** @param {string} name */
+function defaultFile(name) {
+  const path = process.env.HOME && join(process.env.HOME, ".postgresql", name);
+  return path && existsSync(path) ? path : undefined;
+}
+
+/** @param {string} parameter @param {string} path */
+function readPEM(parameter, path) {
+  let text;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (error) {
+    throw invalid(`read ${parameter}: ${Object(error).message}`);
+  }
+  if (!text.includes("-----BEGIN ")) throw invalid(`${parameter} must name a PEM file, which ${path} is not`);
+  return text;
+}
