@@ -5,6 +5,7 @@ package browser
 import (
 	"cmp"
 	"encoding/json"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -138,9 +139,14 @@ func (c *composition) interpolate(text string) string {
 
 // localize replaces the paths and addresses of the containers in an argument or a variable's value.
 func (c *composition) localize(text string) string {
-	password := c.interpolate(c.services["postgres"].Environment["POSTGRES_PASSWORD"])
-	if text == "postgres://postgres:"+password+"@postgres:5432/postgres" {
-		return c.database.URL
+	database, err := url.Parse(c.database.URL)
+	harness.Check(c.t, err)
+	switch text {
+	case "postgres://postgres@postgres:5432/postgres":
+		return "postgres://postgres@" + database.Host + "/postgres"
+	case c.interpolate(c.services["postgres"].Environment["POSTGRES_PASSWORD"]):
+		password, _ := database.User.Password()
+		return password
 	}
 
 	for _, prefix := range [][2]string{

@@ -33,7 +33,9 @@ services:
     environment:
       NODE_URL: http://node:8080
       APP_SECRET: ${APP_SECRET}
-      DATABASE_URL: postgres://postgres:${POSTGRES_PASSWORD}@postgres:5432/postgres
+      DATABASE_URL: postgres://postgres@postgres:5432/postgres
+      # In the URL, the password would need percent-encoding.
+      PGPASSWORD: ${POSTGRES_PASSWORD}
     depends_on:
       node: {condition: service_healthy}
       postgres: {condition: service_healthy}
