@@ -26,9 +26,11 @@ const (
 		UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
 		FROM "Calls" c JOIN {table} f USING (prefix, folder) WHERE c.op = 'list'` + onPrimarySQL
 	// writesSQL runs creates and deletes. $3 is an optional lock timeout, and $4 has the content of all new files. The result has a row for
-	// each new file.
+	// each new file. Without any lock timeout, a statement that its client has abandoned could hold a connection forever. The order prevents
+	// deadlocks.
 	writesSQL = `WITH "Calls" AS (` + callsSQL + `
-			WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), current_setting('lock_timeout')), true) <> ''),
+			WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> ''
+			ORDER BY folder COLLATE "C", name COLLATE "C"),
 		"Deleted" AS (DELETE FROM {table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
 		INSERT INTO {table} AS created (prefix, folder, name, data)
 		SELECT prefix, folder, name, substring($4::bytea FROM start + 1 FOR size) FROM "Calls" WHERE op = 'create'

@@ -11,7 +11,7 @@ import { testBucket } from "../../sdk/js/backend/testing.js";
 import * as commitActions from "./commits.mjs";
 
 const [action, prefix, table] = process.argv.slice(2);
-const { DATABASE_URL: url } = process.env, timeouts = { connectionTimeoutMillis: 30_000, query_timeout: 30_000 };
+const { DATABASE_URL: url } = process.env, timeouts = { connectionTimeoutMillis: 30_000, query_timeout: action === "abandon" ? 150 : 30_000 };
 const pool = action === "libpq" ? postgresPool(pg, url, timeouts) : new pg.Pool({ connectionString: url, ...timeouts });
 const newBucket = () => postgresBucket(pool, { prefix, table: table || undefined });
 const STALE_POOL = 5;

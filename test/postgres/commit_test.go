@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -21,7 +22,9 @@ import (
 )
 
 // commitActions are the twins of the actions in commits.mjs.
-var commitActions = map[string]func(context.Context, location) error{"count": countStatements, "fenced": commitFenced, "crowd": commitCrowd}
+var commitActions = map[string]func(context.Context, location) error{
+	"count": countStatements, "fenced": commitFenced, "crowd": commitCrowd, "abandon": abandonCreates,
+}
 
 // statementCounter is a tracer of pgx.
 type statementCounter struct{ atomic.Int64 }
@@ -240,4 +243,64 @@ func overtakeCommit(t *testing.T, run driver, db *sql.DB, url string, replacesSe
 	}
 	release()
 	harness.Check(t, <-result)
+}
+
+// abandonCreates lets several creates time out, each of another file, so that none waits for the lock of an earlier one.
+func abandonCreates(ctx context.Context, at location) error {
+	db, err := sql.Open("pgx", at.url)
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { db.Close() })
+	for i := range 4 {
+		ctx, cancel := context.WithTimeout(ctx, 150*time.Millisecond)
+		err := store.Postgres{DB: db, Prefix: at.prefix}.Create(ctx, "room-1", fmt.Sprint("file-", i), nil)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			return fmt.Errorf("a create returned %v instead of waiting for the standby", err)
+		}
+	}
+	return nil
+}
+
+// A server does not notice that a client has disconnected while its commit waits for a standby.
+func TestAbandonedWritesFreeTheirServerConnections(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	execute(t, server.URL, "CREATE TABLE trunkline_files "+columns)
+	harness.Check(t, server.Restart(harness.Context(t), "synchronous_standby_names=gone"))
+	db := openDB(t, server.URL)
+	for way, url := range map[string]string{"directly": server.URL, "through PgBouncer": startBouncer(t, server) + unprepared} {
+		forBothSDKs(t, way, func(t *testing.T, run driver) {
+			harness.Check(t, run(t.Context(), "abandon", location{url: url, prefix: t.Name()}))
+			harness.WaitFor(t, "the abandoned commits to stop waiting", func() (done bool) {
+				harness.Check(t, db.QueryRow("SELECT count(*) = 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'").Scan(&done))
+				return done
+			})
+		})
+	}
+}
+
+// The trigger rejects a write that could wait forever for a lock, and records rows whose order could cause a deadlock.
+func TestWritesHaveALockTimeoutAndAnOrder(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	execute(t, server.URL, `CREATE TABLE trunkline_files `+columns+`;
+		CREATE FUNCTION watch() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			IF current_setting('lock_timeout') = '0' THEN RAISE 'no lock timeout'; END IF;
+			IF NEW.folder COLLATE "C" < current_setting('test.folder', true) THEN INSERT INTO unsorted DEFAULT VALUES; END IF;
+			PERFORM set_config('test.folder', NEW.folder, true);
+			IF position('rejected' IN NEW.data) > 0 THEN RAISE 'the test rejects this row'; END IF;
+			RETURN NEW;
+		END $$;
+		CREATE TABLE unsorted ();
+		CREATE TRIGGER watch BEFORE INSERT ON trunkline_files FOR EACH ROW WHEN (NEW.folder <> 'flush') EXECUTE FUNCTION watch()`)
+	forBothSDKs(t, "of a crowd", func(t *testing.T, run driver) {
+		harness.Check(t, run(t.Context(), "crowd", location{url: server.URL, prefix: t.Name()}))
+		var unsorted int
+		harness.Check(t, openDB(t, server.URL).QueryRow("SELECT count(*) FROM unsorted").Scan(&unsorted))
+		if unsorted > 0 {
+			t.Errorf("%d rows were inserted out of order", unsorted)
+		}
+	})
 }

@@ -56,3 +56,11 @@ export async function crowd(bucket, pool) {
     assert.ok(String(state.content ?? "") === (errors[room] ? "" : contentOf(room)), `room ${room} has other content`);
   });
 }
+
+export async function abandon(bucket) {
+  for (let timeouts = 0, i = 0; timeouts < 4; i++) {
+    const error = await bucket.create("room-1", `file-${i}`, Buffer.of()).then(() => assert.fail("a create did not wait for the standby"), (e) => e);
+    if (error.message === "Query read timeout") timeouts++;
+    else assert.match(error.message, /query the database: Query read timeout/); // the first check, on a busy machine
+  }
+}

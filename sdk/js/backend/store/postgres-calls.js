@@ -51,10 +51,12 @@ const lookups = (table) => `WITH "Calls" AS (${CALLS})
 /**
  * Returns the statement for creates and deletes. It yields a row for each new file, with the call's number and the result of the subquery
  * `peeked`, and skips a file that exists. $3 is an optional lock timeout, and $4 is the content of all new files.
+ * Without any lock timeout, a statement that its client has abandoned could hold a connection forever. The order prevents deadlocks.
  * @param {string} table @param {string} peeked
  */
 const writes = (table, peeked) => `WITH "Calls" AS (${CALLS}
-    WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), current_setting('lock_timeout')), true) <> ''),
+    WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> ''
+    ORDER BY folder COLLATE "C", name COLLATE "C"),
   "Deleted" AS (DELETE FROM ${table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
   INSERT INTO ${table} AS created (prefix, folder, name, data)
   SELECT prefix, folder, name, substring($4::bytea FROM start + 1 FOR size) FROM "Calls" WHERE op = 'create'

@@ -5,6 +5,7 @@ import { refuseHiddenLocation } from "./location.js";
 import { allowPeeks } from "./peek.js";
 import { Batches } from "./postgres-batches.js";
 import { CallRunner, ON_PRIMARY, asBuffer } from "./postgres-calls.js";
+import { abandon, cancelIfAbandoned } from "./postgres-cancel.js";
 import { Queue } from "../collections/queue.js";
 import { SetupError } from "./store.js";
 /** @import { CreateAndPeek } from "./peek.js" */
@@ -177,7 +178,7 @@ class StatementQueue {
 const statementQueues = new WeakMap();
 
 /**
- * Gives a Pool of pg a listener for errors and a StatementQueue, and warns if it lacks timeouts. The pool's defaults would turn an outage
+ * Gives a Pool of pg its listeners and a StatementQueue, and warns if it lacks timeouts. The pool's defaults would turn an outage
  * of the database into one of the backend.
  * @param {any} pool
  */
@@ -186,6 +187,7 @@ function guardPool(pool) {
 
   // Ignore the error that the pool emits when it drops a broken idle connection. Without a listener, that error ends the process.
   if (!pool.listenerCount("error")) pool.on("error", () => {});
+  if (pool.listeners?.("release").includes(cancelIfAbandoned) === false) pool.on("release", cancelIfAbandoned);
   const { max, connectionTimeoutMillis } = pool.options;
   if (max && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
 
@@ -216,6 +218,7 @@ async function queryNow(pool, text, values) {
       if (!Array.isArray(rows)) throw new SetupError("the pool's query returned no rows; make it resolve to { rows }, as pg does");
       return rows;
     } catch (cause) {
+      abandon(cause);
       const { code } = Object(cause), rolledBack = code === "40001";
       if (rolledBack && failures < MAX_SERIALIZATION_FAILURES) failures++;
       else if (!READ_ONLY_CODES.includes(code)) throw cause;
