@@ -72,8 +72,8 @@ func New(name, id string, secret wire.Secret) (*App, error) {
 }
 
 // Ensure creates the app, unless it exists or was deleted, and then records in the table that the declaration has been carried out. It
-// fails only if the cluster cannot commit. A conflict with the operator's work, such as a deleted app or one with another secret, is just
-// logged, because the node also serves other apps.
+// fails only if the cluster cannot commit, or if a new app's secret is a placeholder. A conflict with the operator's work, such as a
+// deleted app or one with another secret, is just logged, because the node also serves other apps.
 func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slog.Logger) error {
 	log = log.With("name", a.name)
 
@@ -86,6 +86,13 @@ func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slo
 		log.Warn(fmt.Sprintf("the app of --declare-app was deleted, and stays deleted; remove the setting, "+
 			"or run 'trunkline apps create NAME --id %s --secret-file FILE'", recorded))
 		return nil
+	}
+
+	// Reject a placeholder only here, and not in New, because an app that already has one must keep working.
+	placeholder := placeholderKind(string(a.secret))
+	if !exists && placeholder != "" {
+		return fmt.Errorf("app secret looks like %s; run 'openssl rand -hex 32', and use its output as the secret, "+
+			"or pass a file with --declare-app-secret-file", placeholder)
 	}
 
 	if !exists {
@@ -108,6 +115,9 @@ func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slo
 	if !app.HasSecret(a.secretHash()) {
 		log.Warn(fmt.Sprintf("the app of --declare-app exists with another secret, and refuses backends with the declared one; declare "+
 			"the app's current secret, or add the declared one with 'trunkline apps secret add %.12s --secret-file FILE'", app.ID.String()))
+	} else if placeholder != "" {
+		log.Warn(fmt.Sprintf("the secret of --declare-app looks like %s, so others can guess it; replace it with "+
+			"'trunkline apps secret add %.12s'", placeholder, app.ID.String()))
 	}
 	if isRecorded {
 		return nil

@@ -138,3 +138,29 @@ func TestOnlyAClusterThatCannotCommitFailsTheStart(t *testing.T) {
 		}
 	})
 }
+
+func TestPlaceholderCannotBecomeTheSecretOfANewApp(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		node := clustertest.Form(t, 1).Leader().Get()
+		for _, secret := range []wire.Secret{
+			"$(openssl rand -hex 32)", `"$(head -c32 /dev/urandom | base64)"`, "`openssl rand -base64 32`", "openssl rand -base64 32",
+			"game-$(openssl rand -hex 32)", "${TRUNKLINE_APP_SECRET}", "${{shared.GAME_SECRET}}", "{{ .Values.app.secret }}",
+			"$TRUNKLINE_DECLARE_APP_SECRET", "%TRUNKLINE_APP_SECRET%", "/run/secrets/app_secret", "./secrets/game/app.secret",
+			`C:\secrets\trunkline\app`, "op://production/game/secret", "arn:aws:secretsmanager:eu-west-1:1:secret:game",
+			"<32 random letters and digits>", "change-me-before-production", "your-very-own-app-secret", "xxxxxxxxxxxxxxxxxxxxxxxx",
+		} {
+			if _, err := ensure(t, node, secret, createAt(node)); err == nil || !strings.Contains(err.Error(), "looks like") {
+				t.Errorf("%s: got the error %v", string(secret), err)
+			}
+		}
+		if apps := node.Table().Apps(); len(apps) > 0 {
+			t.Errorf("created %v", apps)
+		}
+
+		const old = "$(openssl rand -hex 32)"
+		check(t, node.PutApp(t.Context(), wire.AppIDOf(old), placement.SecretOf(old), placement.AppSettings{Name: "game"}))
+		if log, err := ensure(t, node, old, createAt(node)); err != nil || !strings.Contains(log, "others can guess it") {
+			t.Errorf("with an existing app: error %v, log: %s", err, log)
+		}
+	})
+}
