@@ -20,6 +20,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/network/quicsize"
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 )
 
@@ -166,7 +167,7 @@ func echoStream(s io.ReadWriteCloser) {
 }
 
 func serveQUIC(ctx context.Context, cfg *tls.Config, ready func(net.Addr)) error {
-	ln, err := quic.ListenAddr("127.0.0.1:0", cfg, &quic.Config{EnableDatagrams: true})
+	ln, err := quic.ListenAddr("127.0.0.1:0", cfg, &quic.Config{EnableDatagrams: true, InitialPacketSize: quicsize.InitialPacket})
 	if err != nil {
 		return err
 	}

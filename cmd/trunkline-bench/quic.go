@@ -12,6 +12,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 	"github.com/quic-go/webtransport-go"
 
+	"github.com/trunkline-edge/trunkline/internal/network/quicsize"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -46,7 +47,9 @@ func (s *quicStream) datagrams() net.Conn { return quicDatagrams{s} }
 func (t *target) connectQUIC(ctx context.Context, protocol string) (*quic.Conn, error) {
 	cfg := t.tls.Clone()
 	cfg.NextProtos = []string{protocol}
-	conn, err := quic.DialAddr(ctx, t.clientAddr, cfg, &quic.Config{EnableDatagrams: true, EnableStreamResetPartialDelivery: true})
+	conn, err := quic.DialAddr(ctx, t.clientAddr, cfg, &quic.Config{
+		EnableDatagrams: true, EnableStreamResetPartialDelivery: true, InitialPacketSize: quicsize.InitialPacket,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("QUIC handshake: %w", err)
 	}

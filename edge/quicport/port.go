@@ -20,6 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 	"github.com/trunkline-edge/trunkline/internal/base/panics"
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/network/quicsize"
 )
 
 // Native is the ALPN name of the native protocol.
@@ -111,6 +112,7 @@ func New(cfg Config, d Deps) (*Port, error) {
 	p.quic = &quic.Config{
 		HandshakeIdleTimeout: cfg.Handshake / 2, // quic-go allows twice this time for the whole handshake
 		MaxIdleTimeout:       idleTimeout,
+		InitialPacketSize:    quicsize.InitialPacket,
 
 		InitialStreamReceiveWindow: min(window, 64<<10), InitialConnectionReceiveWindow: min(window, 96<<10),
 		MaxStreamReceiveWindow: window, MaxConnectionReceiveWindow: window,

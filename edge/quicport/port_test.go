@@ -236,9 +236,33 @@ func TestClientKeepsItsConnectionOnAnotherNetwork(t *testing.T) {
 	}
 }
 
+// narrowSocket drops the packets that exceed an MTU of 1280 with IPv6, like some VPNs.
+type narrowSocket struct{ net.PacketConn }
+
+func (s narrowSocket) ReadFrom(b []byte) (int, net.Addr, error) {
+	for {
+		n, from, err := s.PacketConn.ReadFrom(b)
+		if err != nil || n <= 1280-40-8 {
+			return n, from, err
+		}
+	}
+}
+
+func TestLargestDatagramCrossesANarrowPath(t *testing.T) {
+	n, c := startNode(t, nil), newClient(t)
+	c.transport = clientTransport(t, narrowSocket{testnet.ListenUDP(t)})
+	conn, stream := c.connect(n)
+	c.echo(stream, string(make([]byte, 10_000)))
+	expectDatagramEcho(t, conn)
+}
+
 func TestDatagramsGoBothWays(t *testing.T) {
 	n, c := startNode(t, nil), newClient(t)
 	conn, _ := c.connect(n)
+	expectDatagramEcho(t, conn)
+}
+
+func expectDatagramEcho(t *testing.T, conn *quic.Conn) {
 	sent := bytes.Repeat([]byte("x"), 1_100) // clients and nodes never send a larger datagram
 	if err := conn.SendDatagram(sent); err != nil {
 		t.Fatal(err)

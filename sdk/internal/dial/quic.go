@@ -13,6 +13,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/network/quicsize"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -71,7 +72,7 @@ func (d *Dialer) connectQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Con
 	if err == nil {
 		t.conn, err = udp.Dial(ctx, unused.RemoteAddr(), tlsConfig, &quic.Config{
 			HandshakeIdleTimeout: quicHandshakeTimeout, MaxIdleTimeout: readTimeout, TokenStore: d.QUICTokens,
-			MaxIncomingStreams: -1, MaxIncomingUniStreams: -1, EnableDatagrams: true,
+			MaxIncomingStreams: -1, MaxIncomingUniStreams: -1, EnableDatagrams: true, InitialPacketSize: quicsize.InitialPacket,
 		})
 	}
 	if err == nil {

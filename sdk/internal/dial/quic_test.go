@@ -31,13 +31,15 @@ type quicNode struct {
 type faultySocket struct {
 	net.PacketConn
 	down atomic.Bool
-	lost chan []byte // has the first outgoing packet that was dropped
+	size atomic.Int64 // if set, larger incoming packets are dropped
+	lost chan []byte  // has the first outgoing packet that was dropped
 }
 
 func (s *faultySocket) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
 		n, from, err := s.PacketConn.ReadFrom(b)
-		if err != nil || !s.down.Load() {
+		fits := s.size.Load() == 0 || int64(n) <= s.size.Load()
+		if err != nil || fits && !s.down.Load() {
 			return n, from, err
 		}
 	}
@@ -72,6 +74,28 @@ func newQUICNode(t *testing.T) *quicNode {
 		_ = n.socket.Close()
 	})
 	return n
+}
+
+func TestQUICClientSendsTheLargestDatagramOnANarrowPath(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	n := newQUICNode(t)
+	n.socket.size.Store(1280 - 40 - 8) // without the headers of IPv6 and UDP
+	dialled, err := new(Dialer).connectQUIC(ctx, &url.URL{Host: n.ln.Addr().String()}, &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dialled.Close()
+	if n.conn, err = n.ln.Accept(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if err := dialled.(*quicTransport).conn.SendDatagram(make([]byte, wire.MaxDatagram)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := n.conn.ReceiveDatagram(ctx); len(got) != wire.MaxDatagram {
+		t.Errorf("%d bytes arrived: %v", len(got), err)
+	}
 }
 
 // Each try to migrate takes one of the few connection IDs that the node has issued. A failed try must release its ID.
@@ -224,5 +248,12 @@ func TestQUICClientWithoutFurtherSocketsStillWaitsForItsNode(t *testing.T) {
 	}
 	if took := time.Since(start); took < QUICSilenceTimeout {
 		t.Errorf("the client left after %v", took)
+	}
+}
+
+func TestTLSVerifiesAnAddressWithoutItsZone(t *testing.T) {
+	d := Dialer{TLS: new(tls.Config)}
+	if name := d.TLSFor(&url.URL{Host: "[fe80::1%eth0]:443"}).ServerName; name != "fe80::1" {
+		t.Errorf("the server name is %q", name)
 	}
 }
