@@ -20,7 +20,8 @@ export type UserToken = {
      */
     lifetime?: number;
     /**
-     * the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+     * the app's ID. The default is derived from the secret, and is wrong after a secret rotation, or
+     * if the app was created with an ID of its own, as in a deployed starter project
      */
     app?: string;
     /**
@@ -35,7 +36,8 @@ export type UserToken = {
  * @property {string} [room] the only room that the token is valid for. By default, the token is valid for all rooms
  * @property {unknown} [data] a value for `session.info.data`, at most 1 KiB as JSON
  * @property {number} [lifetime] the token's lifetime in seconds, one hour by default and at most 24 hours
- * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+ * @property {string} [app] the app's ID. The default is derived from the secret, and is wrong after a secret rotation, or
+ *   if the app was created with an ID of its own, as in a deployed starter project
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
  */
 /**
