@@ -47,7 +47,7 @@ func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Cl
 	}
 	u, err := url.Parse(base)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, fmt.Errorf("invalid admin URL %q: use http://HOST:PORT", base)
+		return nil, fmt.Errorf("invalid admin URL %q: use http://HOST:PORT, with an IPv6 address in brackets", base)
 	}
 	return &Client{base: u, token: token, http: &http.Client{Transport: transport}, addr: u.String()}, nil
 }

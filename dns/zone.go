@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/miekg/dns"
+
+	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 )
 
 const (
@@ -35,7 +37,7 @@ func ParseNameServer(text string) (NameServer, error) {
 	if _, valid := dns.IsDomainName(name); !valid || name == "" || strings.ContainsAny(name, `\*. `) {
 		return NameServer{}, fmt.Errorf("invalid name server label %.80q: want a single DNS label, such as ns1", name)
 	}
-	addr, err := netip.ParseAddr(address)
+	addr, err := netip.ParseAddr(ipv6.Unbracket(address))
 	if err != nil || addr.Zone() != "" {
 		return NameServer{}, fmt.Errorf("invalid name server address %.80q: want an IP address, such as 203.0.113.53", address)
 	}

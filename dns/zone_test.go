@@ -83,6 +83,9 @@ func TestNameServersHaveTheirAddressesInTheAnswer(t *testing.T) {
 	if got := recordData(w.ask(t, newQuery("ns2.play.example.com.", dns.TypeA), "udp").Answer); got != "203.0.113.54" {
 		t.Errorf("ns2 is at %s", got)
 	}
+	if ns, err := ParseNameServer("ns3=[2001:db8::55]"); err != nil || ns.Addrs[0].String() != "2001:db8::55" {
+		t.Errorf("an address in brackets gives %v: %v", ns, err)
+	}
 	for _, bad := range []string{"", "ns1", "ns1=", "=203.0.113.1", "a.b=203.0.113.1", "ns1=host", "*=203.0.113.1"} {
 		if _, err := ParseNameServer(bad); err == nil {
 			t.Errorf("%q is a name server", bad)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 )
 
 // defaultNodePort is used for --join addresses that omit the port.
@@ -21,8 +22,8 @@ const defaultNodePort = "7947"
 
 // splitHost splits HOST[:PORT] into its host and port, and fails if either is invalid. It returns an empty port if the port is omitted.
 func splitHost(text string) (host, port string, err error) {
-	host = text
-	if _, parseErr := netip.ParseAddr(text); parseErr != nil {
+	host = ipv6.Unbracket(text)
+	if _, parseErr := netip.ParseAddr(host); parseErr != nil {
 		if h, p, splitErr := net.SplitHostPort(text); splitErr == nil {
 			host, port = h, p
 			if n, err := strconv.ParseUint(p, 10, 16); err != nil || n == 0 {
@@ -31,7 +32,7 @@ func splitHost(text string) (host, port string, err error) {
 		}
 	}
 	if _, err := netip.ParseAddr(host); err != nil && !hostNamePattern.MatchString(host) {
-		return "", "", fmt.Errorf("invalid address %.64q: use HOST or HOST:PORT", text)
+		return "", "", fmt.Errorf("invalid address %.64q: use HOST, HOST:PORT or [IPV6]:PORT", text)
 	}
 	return host, port, nil
 }
@@ -93,11 +94,11 @@ func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 	list := s.PublicAddr
 	if at, err := netip.ParseAddrPort(advertised); err == nil && len(list) == 0 {
-		list = []string{at.Addr().String()}
+		list = []string{at.Addr().WithZone("").String()}
 	}
 
 	for _, text := range list {
-		addr, err := netip.ParseAddr(text)
+		addr, err := netip.ParseAddr(ipv6.Unbracket(text))
 		addr = addr.Unmap()
 		slot := &v6
 		if addr.Is4() {
@@ -206,8 +207,9 @@ func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 	if s.DNSZone != "" {
 		host = s.Region + "." + s.zone()
 	} else if len(s.PublicAddr) > 0 {
-		host = s.PublicAddr[0]
+		host = ipv6.Unbracket(s.PublicAddr[0])
 	}
+	host = ipv6.WithoutZone(host)
 
 	if secure {
 		return "https://" + net.JoinHostPort(host, port)

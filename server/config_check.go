@@ -16,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/internal/network/forwarded"
+	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
@@ -210,7 +211,7 @@ func (s *Config) checkCluster() error {
 		return fmt.Errorf("invalid --advertise-addr: %w", err)
 	case port == "65535":
 		return fmt.Errorf("invalid --advertise-addr %q: port must be at most 65534, because the node also advertises port+1", s.AdvertiseAddr)
-	case net.ParseIP(host).IsUnspecified():
+	case net.ParseIP(ipv6.WithoutZone(host)).IsUnspecified():
 		return fmt.Errorf("invalid --advertise-addr %q: use an address that other nodes can reach", s.AdvertiseAddr)
 	}
 	return nil

@@ -69,10 +69,43 @@ func TestSecretFilesMustBePrivate(t *testing.T) {
 }
 
 func TestJoinAddressesHaveAPort(t *testing.T) {
-	s := Config{Join: []string{"10.0.0.1", "edge-2.example.com:79", "fd00::1", "[fd00::1]:80", "127.0.0.1:7947"}}
-	want := []string{"10.0.0.1:7947", "edge-2.example.com:79", "[fd00::1]:7947", "[fd00::1]:80", "127.0.0.1:7947"}
+	s := Config{Join: []string{"10.0.0.1", "edge-2.example.com:79", "fd00::1", "[fd00::1]:80", "127.0.0.1:7947", "[fd00::2]", "[fe80::1%eth0]"}}
+	want := []string{"10.0.0.1:7947", "edge-2.example.com:79", "[fd00::1]:7947", "[fd00::1]:80", "127.0.0.1:7947", "[fd00::2]:7947", "[fe80::1%eth0]:7947"}
 	if _, got, err := s.parseJoin(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestIPv6AddressesMayHaveBrackets(t *testing.T) {
+	for _, text := range []string{"fd00::2", "[fd00::2]"} {
+		s := Config{PublicAddr: []string{text}}
+		if _, v6, err := s.publicAddrs(""); err != nil || v6.String() != "fd00::2" {
+			t.Errorf("--public-addr %s is %v: %v", text, v6, err)
+		}
+		if got := s.regionURL(true, "10.0.0.1:7947", "443"); got != "https://[fd00::2]:443" {
+			t.Errorf("--public-addr %s gives the URL %s", text, got)
+		}
+		if hosts, err := (listenFlag{addr: ":80"}).hosts([]string{text}); err != nil || hosts[0].host != "fd00::2" {
+			t.Errorf("--bind-addr %s is %v: %v", text, hosts, err)
+		}
+	}
+	for _, text := range []string{"[fd00::2", "[fd00::2]:", "[[fd00::2]]", "[example.com]", "[::]", "[::%lo]"} {
+		s := loopbackConfig()
+		s.AdvertiseAddr = text
+		if s.checkCluster() == nil {
+			t.Errorf("--advertise-addr %s is accepted", text)
+		}
+	}
+}
+
+func TestZoneOfTheNodesAddressIsNotPublished(t *testing.T) {
+	const bound = "[fe80::1%eth0]:7947"
+	var s Config
+	if _, v6, err := s.publicAddrs(bound); err != nil || v6.String() != "fe80::1" {
+		t.Errorf("the public address is %v: %v", v6, err)
+	}
+	if got := s.regionURL(false, bound, "80"); got != "http://[fe80::1]:80" {
+		t.Errorf("the URL is %s", got)
 	}
 }
 
@@ -108,6 +141,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 		{"192.0.2.7", "192.0.2.7:" + gossipPort, "192.0.2.7:" + nodePort},
 		{"192.0.2.7:9000", "192.0.2.7:9000", "192.0.2.7:9001"},
 		{"2001:db8::7", "[2001:db8::7]:" + gossipPort, "[2001:db8::7]:" + nodePort},
+		{"[2001:db8::7]", "[2001:db8::7]:" + gossipPort, "[2001:db8::7]:" + nodePort},
 		{"[2001:db8::7]:9000", "[2001:db8::7]:9000", "[2001:db8::7]:9001"},
 		{"localhost:9000", "127.0.0.1:9000", "127.0.0.1:9001"},
 	} {

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -122,7 +123,7 @@ func (h *clusterHandler) writeSnapshot(w io.Writer) error {
 }
 
 func (h *clusterHandler) explainDNS(r *http.Request) (any, error) {
-	addr, err := netip.ParseAddr(r.PathValue("address"))
+	addr, err := netip.ParseAddr(ipv6.Unbracket(r.PathValue("address")))
 	switch {
 	case err != nil || addr.Zone() != "":
 		return nil, admin.BadRequest.Errorf("invalid IP address %.64q; use an address such as 203.0.113.7", r.PathValue("address"))

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 	"github.com/trunkline-edge/trunkline/internal/system/osfile"
 )
 
@@ -190,7 +191,7 @@ func (d *DevCA) issueLeaf(hosts []string) (*tls.Certificate, error) {
 	leaf.KeyUsage = x509.KeyUsageDigitalSignature
 	leaf.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	for _, host := range hosts {
-		if addr, err := netip.ParseAddr(host); err == nil {
+		if addr, err := netip.ParseAddr(ipv6.Unbracket(host)); err == nil {
 			leaf.IPAddresses = append(leaf.IPAddresses, addr.Unmap().AsSlice())
 		} else {
 			leaf.DNSNames = append(leaf.DNSNames, host)

@@ -36,5 +36,6 @@ func Network(addr netip.Addr, bits4, bits6 int) netip.Prefix {
 
 // Contains reports whether any of the networks contains addr.
 func Contains(networks []netip.Prefix, addr netip.Addr) bool {
+	addr = addr.WithZone("") // no prefix contains an address with a zone
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(addr) })
 }

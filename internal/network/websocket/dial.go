@@ -19,6 +19,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 )
 
 const (
@@ -106,7 +108,7 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 
 	if u.Scheme == "wss" { // the first write performs the handshake
 		config := cmp.Or(o.TLS, new(tls.Config)).Clone()
-		config.ServerName = cmp.Or(config.ServerName, u.Hostname())
+		config.ServerName = cmp.Or(config.ServerName, ipv6.WithoutZone(u.Hostname()))
 		config.NextProtos = []string{"http/1.1"} // net/http adds h2 to a configuration that it shares
 		nc = tls.Client(nc, config)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -79,7 +80,7 @@ func TLSOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {
 // TLSFor returns a copy of the dialer's TLS configuration, whose server name defaults to the host of the node's URL u.
 func (d *Dialer) TLSFor(u *url.URL) *tls.Config {
 	tlsConfig := d.TLS.Clone()
-	tlsConfig.ServerName = cmp.Or(tlsConfig.ServerName, u.Hostname())
+	tlsConfig.ServerName = cmp.Or(tlsConfig.ServerName, ipv6.WithoutZone(u.Hostname()))
 	return tlsConfig
 }
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { Dialer, parseAddress } from "../backend/network/dial.js";
+import { identityCheckFor } from "../backend/network/identity.js";
 import { startNode } from "./node.js";
 
 const node = await startNode();
@@ -25,4 +26,12 @@ test("a dial can be canceled as soon as it has failed", async () => {
     return error;
   });
   assert.match(failure.message, /certificate/);
+});
+
+test("an IP address is verified against the certificate, without its zone", async () => {
+  const { socket } = await new Dialer({ ca: node.ca }, false).dial(parseAddress(node.tunnel), undefined, new AbortController().signal);
+  const cert = socket.getPeerCertificate();
+  socket.destroy();
+  assert.deepEqual(["::1", "::1%lo", "127.0.0.1"].map((host) => identityCheckFor(host)("", cert)), [undefined, undefined, undefined]);
+  assert.equal(identityCheckFor("fd00::2")("localhost", cert).code, "ERR_TLS_CERT_ALTNAME_INVALID");
 });

@@ -18,7 +18,7 @@ export function parseAddress(address) {
 
   if (/:\/\/.*[@?#]/.test(address)) throw new TypeError("invalid node URL: it must have no credentials, query or fragment");
   if (!/^(ws|http)s?:\/\/[^/]/i.test(address) || !URL.canParse(address)) {
-    const forms = 'HOST:PORT, such as "localhost:7147", a URL, such as "wss://edge.example.com", or an array';
+    const forms = 'HOST:PORT, such as "localhost:7147" or "[fd00::2]:7147", a URL, such as "wss://edge.example.com", or an array';
     throw new TypeError(`invalid node address ${JSON.stringify(address)}: use ${forms}`);
   }
 

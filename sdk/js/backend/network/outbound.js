@@ -6,6 +6,7 @@ import net from "node:net";
 import { unescape } from "node:querystring";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import tls from "node:tls";
+import { identityCheckFor } from "./identity.js";
 /** @import { Duplex } from "node:stream" */
 
 /** If a direct dial takes at least this long to fail, later dials try the proxy without waiting for the direct one. */
@@ -51,7 +52,8 @@ function whenReady(socket, event, signal) {
  * @param {net.Socket} socket @param {string} host @param {tls.ConnectionOptions} options @param {AbortSignal} signal
  */
 export async function secure(socket, host, options, signal) {
-  const secured = tls.connect({ servername: net.isIP(host) ? undefined : host, ...options, host, socket });
+  const identity = net.isIP(host) ? !options.servername && { checkServerIdentity: identityCheckFor(host) } : { servername: host };
+  const secured = tls.connect({ ...identity, ...options, host, socket });
   await whenReady(secured, "secureConnect", signal);
   // Wait a turn of the event loop to leave Node's callback for the handshake, in which destroying the connection would cause a SIGSEGV.
   await nextTurn();
