@@ -16,7 +16,7 @@
 //	sender.go        sender        the outgoing bytes, in a ring (ring.go) until they are acknowledged
 //	acknowledger.go  acknowledger  the count of incoming bytes, and when to acknowledge them
 //	connection.go    connState     the current connection, and the times of the last changes
-//	stall.go         stallWatch    when a long line needs another path
+//	stall.go         stallWatch    when a link needs another path
 //	quiet.go         readDeadline  how long the peer may be silent
 //	stale.go         lag           whether an unreliable frame would arrive too late
 //

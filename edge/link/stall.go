@@ -9,11 +9,11 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// stallCheck is how often the dialer of a link with a long round trip checks whether acknowledgements have stopped.
+// stallCheck is how often the dialer of a link checks whether acknowledgements have stopped.
 const stallCheck = 200 * time.Millisecond
 
-// A stallWatch looks for another network path when a link to a distant node stalls, long before Config.Silence has passed. The old
-// connections stay until a new one is open, so a busy peer or a lost packet costs only a dial. The main lane's dialLoop owns it.
+// A stallWatch looks for another network path when a link stalls, long before Config.Silence has passed. The old connections stay until
+// a new one is open, so a busy peer or a lost packet costs only a dial. The main lane's dialLoop owns it.
 type stallWatch struct {
 	link  *link
 	since time.Time // the link has waited for an acknowledgement since then, without any input; zero otherwise
@@ -34,10 +34,10 @@ func (w *stallWatch) awaitPath(ctx context.Context) net.Conn {
 	return nil
 }
 
-// check reports whether a link with a long round trip has waited for an acknowledgement, without any input, for Config.AckDelay plus two
-// round trips. It clears the link's flag for input, and restarts the wait if that was set or nothing is awaited.
+// check reports whether the link has waited for an acknowledgement, without any input, for Config.AckDelay plus two round trips.
+// It clears the link's flag for input, and restarts the wait if that was set or nothing is awaited.
 func (w *stallWatch) check() bool {
-	roundTrip, isWaiting := w.link.lanes.waitsOnALongLine()
+	roundTrip, isWaiting := w.link.lanes.awaitsAck()
 	wasHeard := w.link.heard.Swap(false)
 	switch {
 	case wasHeard || !isWaiting:
@@ -61,9 +61,9 @@ func (w *stallWatch) dialWhileStalled(ctx context.Context) (net.Conn, error) {
 	return main.links.deps.Dial(ctx, main.peer)
 }
 
-// waitsOnALongLine returns the link's round trip, and reports whether it is long and any stream has unacknowledged bytes. It reports false
-// while such a stream reconnects, because the peer may not read the other streams until it has that stream's frames.
-func (ls *lanes) waitsOnALongLine() (roundTrip time.Duration, isWaiting bool) {
+// awaitsAck returns the link's round trip, and reports whether any stream has unacknowledged bytes. It reports false while such a stream
+// reconnects, because the peer may not read the other streams until it has that stream's frames.
+func (ls *lanes) awaitsAck() (roundTrip time.Duration, isWaiting bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for _, l := range ls.list {
@@ -75,7 +75,7 @@ func (ls *lanes) waitsOnALongLine() (roundTrip time.Duration, isWaiting bool) {
 		}
 		isWaiting = true
 	}
-	return ls.roundTrip, isWaiting && ls.isLong()
+	return ls.roundTrip, isWaiting
 }
 
 // dropSilentConnections closes the connections of all streams of a stalled link, so that they reconnect on a new network path. It does
@@ -99,8 +99,8 @@ func (l *link) dropSilentConnections() {
 	}
 }
 
-// awaitLoss blocks until the stream's connection is dropped, or the stream or ctx has ended, and then returns nil. For the main stream of a
-// link to another region, it also watches for a stall, and then returns a newly dialed connection as the replacement.
+// awaitLoss blocks until the stream's connection is dropped, or the stream or ctx has ended, and then returns nil. For the main stream, it
+// also watches for a stall, and then returns a newly dialed connection as the replacement.
 func (s *stream) awaitLoss(ctx context.Context, c *connection) (replacement net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -114,7 +114,7 @@ func (s *stream) awaitLoss(ctx context.Context, c *connection) (replacement net.
 		cancel()
 	}
 
-	if s.lane != mainLane || s.link.sharesRegion {
+	if s.lane != mainLane {
 		watch()
 		return nil
 	}

@@ -22,7 +22,7 @@ func withHandshakes(deps *Deps) {
 	}
 }
 
-// Rule distance.15: A link to another region that gets no answers changes to a working path within seconds, and loses nothing.
+// Rule distance.15: A link that gets no answers changes to a working path within seconds, and loses nothing.
 func TestStalledLinkTakesAnotherPath(t *testing.T) {
 	w := &line{t: t, oneWay: longWay, adapt: withHandshakes}
 	w.run(func() {
@@ -42,6 +42,21 @@ func TestStalledLinkTakesAnotherPath(t *testing.T) {
 	})
 }
 
+func TestStalledLinkWithinARegionTakesAnotherPath(t *testing.T) {
+	w := &line{t: t, oneWay: time.Millisecond, region: true}
+	w.run(func() {
+		w.openFlow()
+		w.tick(0, 1, 0, 50)
+		for _, p := range w.allWires() {
+			p.blocked.Store(true)
+		}
+		w.tick(0, 1, 50, 60)
+		if n := w.received(1)[1]; n != 60 {
+			w.t.Errorf("the room has %d of 60 messages, 1 s after its path failed", n)
+		}
+	})
+}
+
 func TestShortStallKeepsTheConnections(t *testing.T) {
 	for name, test := range map[string]struct {
 		region bool
@@ -56,6 +71,7 @@ func TestShortStallKeepsTheConnections(t *testing.T) {
 			for _, p := range old {
 				p.blocked.Store(true)
 			}
+			w.isDown.Store(test.region) // a busy peer answers no handshake either
 			w.tick(0, 1, 50, 50+test.ticks)
 			w.blockAll(false)
 			w.tick(0, 1, 50+test.ticks, 100)

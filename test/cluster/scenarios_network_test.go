@@ -246,6 +246,9 @@ func dropLargePackets(r *rig) {
 	leader, waitDrops := r.nodes.WaitLeader(), r.expectDrops()
 	pair := r.nodes.Running(leader)
 	r.affectAll()
+	if !r.layout.distant && harness.InFakeTime(r.t) {
+		r.limits[groupNames[inRoom]] = 2 * time.Second // the link must not wait for its read timeout
+	}
 	r.net.LimitPacketSize(pair[0].Host, pair[1].Host, 1200)
 	waitDrops()
 	r.waitAnswers()
