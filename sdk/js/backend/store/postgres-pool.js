@@ -4,8 +4,6 @@ import { parsePostgresURL } from "./postgres-url.js";
 
 const CONNECT_TIMEOUT_MS = 5000;
 const QUERY_TIMEOUT_MS = 10_000;
-/** The proxies of hosted databases, such as Fly's, close older connections when they restart. */
-const MAX_LIFETIME_SECONDS = 600;
 
 /**
  * Returns a Pool for postgresBucket, with timeouts. The URL means the same as for `psql` and `trunkline store`, including sslmode,
@@ -21,7 +19,7 @@ export function postgresPool(pg, url, options = {}) {
   const { client, sslChoices, connectTimeoutMs } = parsePostgresURL(url);
   const config = {
     ...client, connectionTimeoutMillis: connectTimeoutMs || CONNECT_TIMEOUT_MS, query_timeout: QUERY_TIMEOUT_MS,
-    maxLifetimeSeconds: MAX_LIFETIME_SECONDS, ...options,
+    idleTimeoutMillis: 0, allowExitOnIdle: true, ...options, // a new connection takes several round trips
   };
   let [ssl] = sslChoices;
 
