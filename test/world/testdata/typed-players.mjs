@@ -21,14 +21,14 @@ const result = { Starts: [], Seen: [], Returns: [], Backends: [] };
 const since = (time) => Math.round(1e6 * (performance.now() - time));
 
 async function playMatch() {
-  await sleep(PAUSE_MS);
+  await sleep(PAUSE_MS); // the previous commit must not delay this measurement
   const asked = performance.now(), id = await games[0].lobby().find();
   const [mine, theirs] = games.map((game) => game.match(id));
   await Promise.all([mine.joined, theirs.joined]);
   result.Starts.push(since(asked));
 
   for (let move = 1; move <= MOVES; move++) {
-    await sleep(PAUSE_MS);
+    await sleep(PAUSE_MS); // a player thinks between moves
     const began = performance.now();
     const seen = new Promise((resolve) => theirs.subscribe(() => theirs.state.moves === move && resolve(since(began))));
     result.Backends.push(await mine.move());
