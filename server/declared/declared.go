@@ -17,6 +17,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -89,7 +90,7 @@ func (a *App) Ensure(ctx context.Context, c Cluster, create CreateFunc, log *slo
 	}
 
 	// Reject a placeholder only here, and not in New, because an app that already has one must keep working.
-	placeholder := placeholderKind(string(a.secret))
+	placeholder := usertext.PlaceholderKind(string(a.secret))
 	if !exists && placeholder != "" {
 		return fmt.Errorf("app secret looks like %s; run 'openssl rand -hex 32', and use its output as the secret, "+
 			"or pass a file with --declare-app-secret-file", placeholder)

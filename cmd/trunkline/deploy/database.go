@@ -28,6 +28,9 @@ type database struct {
 	server      *host  // nil unless the deploy runs it
 }
 
+// locationParameters are the parameters of a URL that can select another server, database or schema.
+var locationParameters = []string{"host", "hostaddr", "port", "dbname", "search_path", "options"}
+
 var errDatabaseURL = errors.New("invalid DATABASE_URL: use postgres://USER:PASSWORD@HOST:PORT/DATABASE, " +
 	"and percent-encode any of @ / ? # % in the password")
 
@@ -147,7 +150,13 @@ func (l storeLocation) String() string {
 		name = l.host.address.String()
 	}
 	database := cmp.Or(strings.TrimPrefix(l.url.Path, "/"), l.url.User.Username())
-	return fmt.Sprintf("the database %q at %s", database, net.JoinHostPort(name, cmp.Or(l.url.Port(), "5432")))
+	text := fmt.Sprintf("the database %q at %s", database, net.JoinHostPort(name, cmp.Or(l.url.Port(), "5432")))
+	for _, key := range locationParameters {
+		if value := l.url.Query().Get(key); value != "" {
+			text += fmt.Sprintf(" with %s=%q", key, value)
+		}
+	}
+	return text
 }
 
 // forCopy returns the location for the command line of 'trunkline store copy', and a line for its password file.

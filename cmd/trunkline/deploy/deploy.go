@@ -126,7 +126,7 @@ type deployment struct {
 
 // check does everything that can fail without changing a host. That includes the builds.
 func (d *deployment) check(ctx context.Context) (err error) {
-	if err := errors.Join(d.nodes.check(), d.env.check(d.fleet, d.StoreChange)); err != nil {
+	if err := errors.Join(d.nodes.check(), d.env.resolve(d.fleet, d.StoreChange)); err != nil {
 		return err
 	}
 

@@ -35,8 +35,8 @@ var appID = wire.AppIDOf("dev-secret").String()
 // environment provides what the backends need: the app, the store, and their variables.
 type environment struct {
 	path      string        // of deploy.env
-	variables variables     // the user's, and from check on the app's secret
-	database  *database     // nil until check, unless the user has one
+	variables variables     // the user's, and from resolve on the app's secret
+	database  *database     // nil until resolve, unless the user has one
 	former    storeLocation // with a nil host unless the store's location changes
 }
 
@@ -45,9 +45,6 @@ func readEnvironment(cfg Config) (*environment, error) {
 	v, err := readVariables(path)
 	if err != nil {
 		return nil, err
-	}
-	if secret := v["APP_SECRET"]; secret != "" && len(secret) < minSecret || strings.HasPrefix(secret, "$") {
-		return nil, fmt.Errorf("%s: APP_SECRET needs at least %d random characters; remove it to have one generated", path, minSecret)
 	}
 
 	e := &environment{path: path, variables: v}
@@ -59,7 +56,8 @@ func readEnvironment(cfg Config) (*environment, error) {
 
 func (e *environment) usesOwnDatabase() bool { return e.database.server != nil }
 
-func (e *environment) check(f *fleet, change StoreChange) error {
+// resolve chooses the database and the secret, and checks them against what the hosts have.
+func (e *environment) resolve(f *fleet, change StoreChange) error {
 	if e.database == nil {
 		e.database = ownDatabase(f.hosts[0])
 	} else if len(f.hosts) > 1 && isLoopback(e.database.url.Hostname()) {
@@ -90,11 +88,12 @@ func (e *environment) checkStore(f *fleet, change StoreChange) error {
 
 	if e.former.host != nil && change == KeepStore {
 		return fmt.Errorf(`the saved rooms are in %s, but this deploy would use %s.
-The store is at DATABASE_URL, or else on the first host. If you changed either by accident, change it back.
+The store is at DATABASE_URL, or else on the first host. If you did not mean to change it, set DATABASE_URL in %s
+as before, or restore the order of the hosts.
 To move the rooms, which pauses the game, run:
   npm run deploy -- --move-store
 If the new location already has them, run:
-  npm run deploy -- --switch-store`, e.former, wanted)
+  npm run deploy -- --switch-store`, e.former, wanted, e.path)
 	}
 	f.say("The store is %s", wanted)
 	if e.usesOwnDatabase() && len(f.hosts) > 1 {
@@ -104,9 +103,14 @@ If the new location already has them, run:
 }
 
 func (e *environment) findSecret(f *fleet) error {
+	given, recorded := e.variables["APP_SECRET"], ""
 	if f.reference != nil {
-		e.variables["APP_SECRET"] = cmp.Or(e.variables["APP_SECRET"], f.reference.env.get("APP_SECRET"))
+		recorded = f.reference.env.get("APP_SECRET")
 	}
+	if given != "" && given != recorded && (len(given) < minSecret || usertext.PlaceholderKind(given) != "") {
+		return fmt.Errorf("%s: APP_SECRET is too short or a placeholder; remove it, or use the output of 'openssl rand -hex 32'", e.path)
+	}
+	e.variables["APP_SECRET"] = cmp.Or(given, recorded)
 	if e.variables["APP_SECRET"] != "" {
 		return nil
 	}

@@ -35,6 +35,7 @@ func TestStoreChangesOnlyOnRequest(t *testing.T) {
 		"URL added":                 {hosts: []*host{own}, url: "postgres://db.example.com/rooms", changes: true},
 		"URL forgotten":             {hosts: []*host{hosted}, changes: true},
 		"another database":          {hosts: []*host{hosted}, url: "postgres://db.example.com/other", changes: true},
+		"another schema":            {hosts: []*host{hosted}, url: "postgres://db.example.com/rooms?search_path=other", changes: true},
 		"new password and spelling": {hosts: []*host{fresh, hosted}, url: "postgresql://bob:new@DB.example.com:5432/rooms?sslmode=require"},
 		"typo before any release":   {hosts: []*host{hostAt("192.0.2.1", hosted.env)}, url: "postgres://db.example.com/other"},
 		"directory of setup.sh":     {hosts: []*host{hostAt("192.0.2.1", "APP_SECRET=hunter2", live)}, changes: true},
@@ -78,6 +79,32 @@ func TestCopyGetsNoPasswordInItsArguments(t *testing.T) {
 		}
 		if passwords != `db:5432:*:ann:a\:b\\`+"\n" {
 			t.Errorf("the password file has %q", passwords)
+		}
+	}
+}
+
+func TestPlaceholderCannotBecomeTheSecret(t *testing.T) {
+	for _, secret := range []string{"short", "`openssl rand -hex 32`", "$(openssl rand -hex 32)", "replace-me-with-your-secret"} {
+		e, f := &environment{variables: variables{"APP_SECRET": secret}}, fleetOf(hostAt("192.0.2.1", ""))
+		if err := e.findSecret(f); err == nil || !strings.Contains(err.Error(), "placeholder") {
+			t.Errorf("%s: got %v", secret, err)
+		}
+		f.reference = hostAt("192.0.2.1", envFile("").with(e.variables))
+		if err := e.findSecret(f); err != nil {
+			t.Errorf("a game that already has %s: %v", secret, err)
+		}
+	}
+}
+
+func TestBackendGetsADirectoryOnlyIfItsRoomsAreThere(t *testing.T) {
+	live := release{name: "20270101-000000"}
+	for h, want := range map[*host]string{
+		hostAt("192.0.2.1", ""): "STORE_DIR= ",
+		hostAt("192.0.2.1", "DATABASE_URL=postgres://db/game", live): "STORE_DIR= ",
+		hostAt("192.0.2.1", "APP_SECRET=x", live):                    "STORE_DIR=/var/lib/game ",
+	} {
+		if !strings.Contains(h.backendUnit(), want) {
+			t.Errorf("with %q, the unit lacks %q", h.env, want)
 		}
 	}
 }

@@ -38,9 +38,9 @@ type host struct {
 	status       nodeStatus // zero unless its node is running
 
 	env      envFile
-	live     string // the release whose web client it serves
-	serial   int    // how many releases the fleet had published when it published live
-	releases []release
+	live     string    // the release whose web client it serves
+	serial   int       // how many releases the fleet had published when it published live
+	releases []release // as of the last inspect, without those that this deploy has installed since
 }
 
 // nodeStatus is the output of 'trunkline status --json'.

@@ -57,7 +57,7 @@ func (n *nodes) check() error {
 		case node.Error != "":
 			n.say("Warning: node %s is down and not listed. To remove it, run 'trunkline force-remove %[1]s' on another host.", node.NodeID)
 		default:
-			n.say("Warning: node %s is not listed, so it gets no release. To remove it, run 'trunkline leave' on its host.", node.NodeID)
+			n.say("Warning: node %s is not listed, so it gets no release and no access to the default database. To remove it, run 'trunkline leave' on its host.", node.NodeID)
 		}
 	}
 	return err
@@ -75,7 +75,7 @@ func (n *nodes) install() error {
 				return err
 			}
 		}
-		if err := h.call("prepare", strings.Replace(script("game@.service"), "NODE_ID", h.nodeID, 1)); err != nil {
+		if err := h.call("prepare", h.backendUnit()); err != nil {
 			return err
 		}
 		if h.isMember {
@@ -83,6 +83,15 @@ func (n *nodes) install() error {
 		}
 		return nil
 	})
+}
+
+// backendUnit sets STORE_DIR only while the rooms are there, so that a backend that ignores DATABASE_URL fails instead of saving elsewhere.
+func (h *host) backendUnit() string {
+	var directory string
+	if recorded, found, _ := recordedStore(h); found && recorded.url == nil {
+		directory = storeDirectory
+	}
+	return strings.NewReplacer("{node}", h.nodeID, "{directory}", directory).Replace(script("game@.service"))
 }
 
 func (h *host) readConfig() error {

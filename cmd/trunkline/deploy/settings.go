@@ -18,12 +18,12 @@ const (
 	configPath = "/etc/trunkline/trunkline.yaml"
 	pagePath   = "/opt/game/page"
 
-	blockBegin = "# Begin of the game's settings, which 'trunkline deploy' replaces. A setting outside this block takes precedence.\n"
+	blockBegin = "# Start of the game's settings, which 'trunkline deploy' replaces. A setting outside this block takes precedence.\n"
 	blockEnd   = "# End of the game's settings.\n"
 )
 
 // blockPattern also matches the block that the setup.sh of older projects writes.
-var blockPattern = regexp.MustCompile(`(?ms)^# Begin of the game.*?^# End of the game.*?$\n?`)
+var blockPattern = regexp.MustCompile(`(?ms)^# (Start|Begin) of the game.*?^# End of the game.*?$\n?`)
 
 // settings are the keys and values of a node's configuration file.
 type settings map[string]any

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2016,SC2154
-# Describes a host without changing it.
+# Describes a host without changing it, apart from apt's package lists.
 
 # fact NAME COMMAND... prints the command's output in base64, and ignores its failure.
 fact() { echo "$1 $({ "${@:2}" 2>/dev/null || true; } | base64 -w 0)"; }

@@ -1,4 +1,4 @@
-package declared
+package usertext
 
 import (
 	"math/rand/v2"
@@ -15,7 +15,7 @@ func TestRandomSecretsAreNotPlaceholders(t *testing.T) {
 			for i := range secret {
 				secret[i] = alphabet[random.IntN(len(alphabet))]
 			}
-			if kind := placeholderKind(string(secret)); kind != "" {
+			if kind := PlaceholderKind(string(secret)); kind != "" {
 				t.Errorf("%s looks like %s", secret, kind)
 			}
 		}

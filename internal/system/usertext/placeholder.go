@@ -1,4 +1,4 @@
-package declared
+package usertext
 
 import (
 	"regexp"
@@ -22,8 +22,8 @@ var placeholders = []struct {
 			`(?i:change[-_ ]?(me|this)|replace[-_ ]?(me|this|with)|placeholder|^your[-_ ].*(secret|key)|(secret|key|goes)[-_ ]here)`)},
 }
 
-// placeholderKind describes a secret that is obviously not the intended one, and so can be guessed. It returns "" for any other secret.
-func placeholderKind(secret string) string {
+// PlaceholderKind describes a secret that is obviously not the intended one, and so can be guessed. It returns "" for any other secret.
+func PlaceholderKind(secret string) string {
 	text := strings.Trim(secret, "\"' \t\r\n") // docker run --env-file keeps quotes
 	for _, p := range placeholders {
 		if p.pattern.MatchString(text) {
