@@ -24,7 +24,7 @@ jobs:
       fail-fast: false
       matrix:
         steps: [simulation fuzz, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat, repeat, scenarios,
-          world-scenarios, mutants, terraform-test, helm-test, random-faults, soak-faults, soak-messages, soak]
+          world-scenarios, mutants, long-deployments, terraform-test, helm-test, random-faults, soak-faults, soak-messages, soak]
     runs-on: ubuntu-24.04
     container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 350

@@ -1,4 +1,5 @@
-// Parses a database URL as libpq and `trunkline store` do. The parser of pg gives several TLS parameters another meaning.
+// Parses a database URL as libpq and `trunkline store` do. The parser of pg gives several TLS parameters another meaning, and reads
+// sslrootcert=system as a file.
 // No error repeats the URL, which may contain a password.
 
 import { existsSync, readFileSync } from "node:fs";
