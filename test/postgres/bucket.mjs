@@ -1,18 +1,18 @@
 // Runs one action on a bucket: "rules" runs the exported tests, "check" is the check at a backend's start, and "inspect" expects the
 // room "Lobby" with the content "hi". "read" lists a folder as a backend does, and "switchover" is the twin of switchOver in
-// switchover_test.go. "positional" is the check through an adapter, and "libpq" the check through postgresPool. commits.mjs has more
+// switchover_test.go. "positional" is the check through an adapter, and "libpq" the check through openPostgresPool. commits.mjs has more
 // actions.
 
 import assert from "node:assert/strict";
 import pg from "pg";
-import { postgresBucket, postgresPool, readRoom } from "../../sdk/js/backend/backend.js";
+import { postgresBucket, openPostgresPool, readRoom } from "../../sdk/js/backend/backend.js";
 import { checkStore } from "../../sdk/js/backend/store/store.js";
 import { testBucket } from "../../sdk/js/backend/testing.js";
 import * as commitActions from "./commits.mjs";
 
 const [action, prefix, table] = process.argv.slice(2);
 const { DATABASE_URL: url } = process.env, timeouts = { connectionTimeoutMillis: 30_000, query_timeout: action === "abandon" ? 150 : 30_000 };
-const pool = action === "libpq" ? postgresPool(pg, url, timeouts) : new pg.Pool({ connectionString: url, ...timeouts });
+const pool = action === "libpq" ? openPostgresPool(pg, url, timeouts) : new pg.Pool({ connectionString: url, ...timeouts });
 const newBucket = () => postgresBucket(pool, { prefix, table: table || undefined });
 const STALE_POOL = 5;
 

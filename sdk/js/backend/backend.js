@@ -39,7 +39,7 @@ export { directoryBucket } from "./store/buckets.js";
 export { fetchRoom } from "./requests/fetch.js";
 export { listRooms, readRoom } from "./store/inspect.js";
 export { postgresBucket } from "./store/postgres.js";
-export { postgresPool } from "./store/postgres-pool.js";
+export { openPostgresPool } from "./store/postgres-pool.js";
 export { s3Bucket } from "./store/s3.js";
 export { FencedError, openStore } from "./store/store.js";
 export { issueToken } from "./token.js";

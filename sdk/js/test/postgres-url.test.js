@@ -1,4 +1,4 @@
-// test/postgres compares postgresPool with `trunkline store` on a real server.
+// test/postgres compares openPostgresPool with `trunkline store` on a real server.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -14,8 +14,8 @@ const QUERY_TIMEOUT_MS = 10_000;
  * @param {Record<string, unknown>} [options] further options of the Pool, such as `max`, which override the URL
  * @returns {Pool}
  */
-export function postgresPool(pg, url, options = {}) {
-  if (typeof pg?.Pool !== "function") throw new TypeError("invalid driver: call postgresPool(pg, url) with the default export of the pg package");
+export function openPostgresPool(pg, url, options = {}) {
+  if (typeof pg?.Pool !== "function") throw new TypeError("invalid driver: call openPostgresPool(pg, url) with the default export of the pg package");
   const { client, sslChoices, connectTimeoutMs } = parsePostgresURL(url);
   const config = {
     ...client, connectionTimeoutMillis: connectTimeoutMs || CONNECT_TIMEOUT_MS, query_timeout: QUERY_TIMEOUT_MS,

@@ -7,7 +7,7 @@
  * @param {Record<string, unknown>} [options] further options of the Pool, such as `max`, which override the URL
  * @returns {Pool}
  */
-export declare function postgresPool<Pool>(pg: {
+export declare function openPostgresPool<Pool>(pg: {
     Pool: new (options: any) => Pool;
     Client: new (options: any) => unknown;
 }, url: string, options?: Record<string, unknown>): Pool;

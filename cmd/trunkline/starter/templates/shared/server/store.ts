@@ -1,13 +1,13 @@
 // The backend saves its rooms in a folder, unless the variable DATABASE_URL names a PostgreSQL database.
 // DATABASE_POOL limits the connections to that database.
-import { postgresBucket, postgresPool } from "@trunkline/backend";
+import { postgresBucket, openPostgresPool } from "@trunkline/backend";
 import pg from "pg";
 
 function openPool(url: string) {
   const max = Number(process.env.DATABASE_POOL || 10);
   if (!Number.isInteger(max) || max < 1) throw new Error("invalid DATABASE_POOL: use a number of connections, such as 10");
 
-  return postgresPool(pg, url, { max });
+  return openPostgresPool(pg, url, { max });
 }
 
 const database = process.env.DATABASE_URL;
