@@ -10,9 +10,9 @@ const OPTIONS = { timeout: 30_000 };
 /** Tells each player their region, and posts each message to the room "match" in that region. */
 const handlers = {
   save: () => "",
-  join: (room, session) => session.send(`join ${session.region}`),
-  reconnect: (room, session) => session.send(`reconnect ${session.region}`),
-  message: (room, session, message) => room.post("match", message, { region: session.region }),
+  join: (room, session) => session.send(`join ${session.info.region}`),
+  reconnect: (room, session) => session.send(`reconnect ${session.info.region}`),
+  message: (room, session, message) => room.post("match", message, { region: session.info.region }),
   request: (room, request, caller) => new Response(caller.info.region),
   post() {},
 };
@@ -45,4 +45,16 @@ test("the kit lists each committed post once, with its region", async (t) => {
   await app.do("lobby", (room) => room.post("top", "b"));
   await app.awaitPosts();
   assert.deepEqual(app.posts, [{ target: "match", data: Buffer.from("a"), region: "syd" }, { target: "top", data: Buffer.from("b"), region: "" }]);
+});
+
+test("a program may keep its own `region` on a session, and post with a null region", async (t) => {
+  const join = (room, session) => {
+    session.region = "forest";
+    room.post("match", "a", { region: null });
+    session.send(`${session.region} ${session.info.region}`);
+  };
+  const app = await startApp(t, { ...handlers, join: (room, session) => room.name === "lobby" && join(room, session) }, OPTIONS);
+  assert.equal(await (await app.join("lobby", "ann", { region: "syd" })).next(), "forest syd");
+  await app.awaitPosts();
+  assert.deepEqual(app.posts.map(({ region }) => region), [""]);
 });

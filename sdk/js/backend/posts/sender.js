@@ -53,9 +53,9 @@ const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(ap
  * Returns a post's data as bytes. It throws if the target's name, the data or the region is invalid, or the data exceeds 32 KiB.
  * @param {string} target @param {Data} data
  */
-function checkPost(target, data, region = "") {
+function checkPost(target, data, region) {
   checkText("the target of a post", target, 1, MAX_TARGET);
-  checkRegion("the region of a post", region);
+  checkRegion("the region of a post", region ?? "");
   const bytes = checkMessage(data, Infinity, "the data of a post");
   if (bytes.length > MAX_POST) throw new RangeError(`a post of ${bytes.length} bytes exceeds the limit of 32 KiB: send it in parts`);
   return bytes;

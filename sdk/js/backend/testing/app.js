@@ -190,7 +190,7 @@ export class TestApp {
   /**
    * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
    * @param {string} room @param {User} user
-   * @param {{ region?: string }} [options] `region` becomes the `session.region`, as if the player's node were there. The default is "local"
+   * @param {{ region?: string }} [options] `region` becomes the `session.info.region`, as if the player's node were there. The default is "local"
    */
   async join(room, user, options = {}) {
     const { ports, roster } = this.#stage;

@@ -64,8 +64,8 @@ export function currentRun() {
   return run?.hasEnded ? run.surroundings.runAfterEnd(run) : run;
 }
 
-/** @param {Pick<Session, "user" | "name" | "region">} session @returns {Caller} */
-export const callerOf = ({ user, name, region }) => ({ user, name, region });
+/** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
+export const callerOf = ({ user, name, info }) => ({ user, name, region: info.region });
 
 /** @param {string} code */
 export function noteRefusal(code) {

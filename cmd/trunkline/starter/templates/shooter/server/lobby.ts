@@ -47,7 +47,7 @@ export const lobby: Handlers<Lobby> = {
   /** Picks a match of the player's region, holds a seat there, and responds with its name. A new match opens near its first player. */
   message({ data }, session) {
     const { user } = session;
-    const region = session.region.slice(0, 40); // it becomes part of a room name
+    const region = session.info.region.slice(0, 40); // it becomes part of a room name
 
     // Drop the expired holds on seats, and the player's own too, because an invited friend may have taken that seat.
     data.holds = data.holds.filter((hold) => hold.until > Date.now() && hold.user !== user);
