@@ -1,7 +1,10 @@
 // test/postgres compares openPostgresPool with `trunkline store` on a real server.
 
 import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { openPostgresPool } from "../backend/store/postgres-pool.js";
 import { parsePostgresURL } from "../backend/store/postgres-url.js";
 
 test("a database URL is split as libpq splits it", () => {
@@ -29,9 +32,31 @@ test("an invalid database URL names the problem, but not the password", () => {
     "@db?channel_binding=yes": /channel_binding must be/,
     "@db?connect_timeout=5s": /connect_timeout/,
     "@db?require_auth=md5": /does not support require_auth/,
+    "@db?hostaddr=192.0.2.1": /does not support hostaddr/,
     "@db?sslrootcert=missing.crt": /read sslrootcert: ENOENT/,
     "@db?sslcert=own.crt": /both sslcert and sslkey/,
   })) {
     assert.throws(() => parsePostgresURL(`postgres://ann:canary${rest}`), ({ message }) => want.test(message) && !message.includes("canary"), rest);
   }
+});
+
+test("without a CA of its own, verify-ca checks the name too", () => {
+  const [ssl] = parsePostgresURL("postgres://db.example.com/game?sslmode=verify-ca").sslChoices;
+  assert.ok(ssl.checkServerIdentity("db.example.com", { subject: {}, subjectaltname: "DNS:other.example.com" }) instanceof Error);
+});
+
+test("only a timeout closes the pool's idle connections", async () => {
+  const closed = [];
+  class Pool extends EventEmitter {
+    idleCount = 3;
+    async connect() { return { release: (destroy) => closed.push(destroy) }; }
+  }
+  const pool = openPostgresPool({ Pool, Client: class {} }, "postgres://db/game");
+  pool.emit("release", undefined);
+  pool.emit("release", new Error("duplicate key"));
+  await nextTurn();
+  assert.deepEqual(closed, []);
+  pool.emit("release", new Error("Query read timeout"));
+  await nextTurn();
+  assert.deepEqual(closed, [true, true, true]);
 });

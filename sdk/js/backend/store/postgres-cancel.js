@@ -4,9 +4,11 @@
 import net from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-const TIMEOUT_MESSAGE = "Query read timeout";
 const CANCEL_REQUEST_CODE = 80877102;
 const CANCEL_TIMEOUT_MS = 2000;
+
+/** Reports whether an error comes from pg's `query_timeout`, which has no code. @param {any} error */
+export const isTimeout = (error) => error?.message === "Query read timeout";
 
 /** The timeouts of the buckets' statements. The pool's other users keep pg's behavior. @type {WeakSet<object>} */
 const abandoned = new WeakSet();
@@ -17,7 +19,7 @@ const abandoned = new WeakSet();
  * @param {any} error
  */
 export function abandon(error) {
-  if (error?.message === TIMEOUT_MESSAGE) abandoned.add(error);
+  if (isTimeout(error)) abandoned.add(error);
 }
 
 /**
@@ -26,7 +28,7 @@ export function abandon(error) {
  * @param {any} error @param {any} client
  */
 export function cancelIfAbandoned(error, client) {
-  if (error?.message !== TIMEOUT_MESSAGE || !client.processID) return;
+  if (!isTimeout(error) || !client.processID) return;
 
   const end = client.end.bind(client);
   client.end = async (/** @type {unknown} */ done) => {

@@ -1,9 +1,11 @@
 // Opens a Pool of pg that connects as libpq does.
 
+import { isTimeout } from "./postgres-cancel.js";
 import { parsePostgresURL } from "./postgres-url.js";
 
 const CONNECT_TIMEOUT_MS = 5000;
 const QUERY_TIMEOUT_MS = 10_000;
+const KEEPALIVE_MS = 30_000;
 
 /**
  * Returns a Pool for postgresBucket, with timeouts. The URL means the same as for `psql` and `trunkline store`, including sslmode,
@@ -19,7 +21,8 @@ export function openPostgresPool(pg, url, options = {}) {
   const { client, sslChoices, connectTimeoutMs } = parsePostgresURL(url);
   const config = {
     ...client, connectionTimeoutMillis: connectTimeoutMs || CONNECT_TIMEOUT_MS, query_timeout: QUERY_TIMEOUT_MS,
-    idleTimeoutMillis: 0, allowExitOnIdle: true, ...options, // a new connection takes several round trips
+    // Idle connections stay open, because a new one takes several round trips.
+    idleTimeoutMillis: 0, allowExitOnIdle: true, keepAlive: true, keepAliveInitialDelayMillis: KEEPALIVE_MS, ...options,
   };
   let [ssl] = sslChoices;
 
@@ -32,6 +35,12 @@ export function openPostgresPool(pg, url, options = {}) {
 
   /** @type {any} */
   const pool = new pg.Pool({ ...config, Client }), connectOnce = pool.connect.bind(pool);
+
+  // After a timeout, the idle connections may be dead too, and each would cost another timeout.
+  pool.on("release", (/** @type {unknown} */ error) => {
+    if (!isTimeout(error)) return;
+    for (let idle = pool.idleCount; idle > 0; idle--) connectOnce().then((/** @type {any} */ taken) => taken.release(true), () => {});
+  });
 
   /** With sslmode=prefer or allow, switches between TLS and plain text if the server rejects the current choice. */
   async function connect() {

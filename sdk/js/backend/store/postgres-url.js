@@ -13,7 +13,7 @@ const URL_PATTERN = /^postgres(?:ql)?:\/\/(?:([^/:]*)(?::([^/]*))?@)?(\[[^\]/]+\
 const URL_ADVICE = 'use postgres://USER:PASSWORD@HOST:PORT/DATABASE with a single host, and percent-encode any of "@/?#%" in its parts';
 const SSL_MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
 /** Ignoring one of these would select another database or weaken a check. */
-const UNSUPPORTED = ["service", "passfile", "require_auth"];
+const UNSUPPORTED = ["service", "passfile", "require_auth", "hostaddr", "sslcrl"];
 /** pg itself reads PGUSER, PGPASSWORD and the other variables that are unrelated to TLS. */
 const VARIABLES = {
   host: "PGHOST", options: "PGOPTIONS", connect_timeout: "PGCONNECT_TIMEOUT", channel_binding: "PGCHANNELBINDING",
@@ -55,7 +55,7 @@ function parametersOf(url) {
   const [, user, password, host, port, dbname, query = ""] = match;
   const parts = Object.entries({ user, password, host: host.replace(/^\[|\]$/g, ""), port, dbname });
   // URLSearchParams would turn a plus sign into a space.
-  const pairs = query.split("&").map((pair) => pair === "ssl=true" ? ["sslmode", "require"] : pair.split(/=(.*)/s));
+  const pairs = query.split("&").map((pair) => /^ssl=(true|1)$/.test(pair) ? ["sslmode", "require"] : pair.split(/=(.*)/s));
   const variables = Object.entries(VARIABLES).map(([name, variable]) => [name, process.env[variable]]);
   try {
     const decoded = [...parts, ...pairs].map(([name, value = ""]) => [name, decodeURIComponent(value)]);
@@ -78,7 +78,8 @@ function sslChoicesFor(host, given) {
   if (!SSL_MODES.includes(mode)) throw invalid(`sslmode must be one of ${SSL_MODES.join(", ")}`);
   if (mode === "prefer" && given.sslnegotiation === "direct") mode = "require";
   if (mode === "require" && roots) mode = "verify-ca";
-  if (roots === "system") mode = "verify-full"; // anyone can get a certificate from a public CA, so only the name proves anything
+  // Anyone can get a certificate from a public CA, so only the name proves anything.
+  if (roots === "system" || mode === "verify-ca" && !roots) mode = "verify-full";
   if (mode === "disable") return [false];
 
   const ssl = {
