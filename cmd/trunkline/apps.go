@@ -119,6 +119,7 @@ func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client
 		return err
 	}
 
+	file.warnOfPlaceholder(w)
 	req := admin.CreateAppRequest{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
 	app, err := client.CreateApp(ctx, req)
 	return c.printResult(w, app, err, func(t io.Writer) {
@@ -210,6 +211,7 @@ func (c *secretAddCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err := file.repeatRawForms(ctx, client, id); err != nil {
 		return err
 	}
+	file.warnOfPlaceholder(w)
 	added, err := client.AddSecret(ctx, id, admin.AddSecretRequest{Secret: file.Text, AllowWeakSecret: c.AllowWeakSecret})
 	return c.printResult(w, added, err, func(t io.Writer) {
 		writeRow(t, "fingerprint", added.Fingerprint)

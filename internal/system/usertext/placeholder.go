@@ -11,15 +11,14 @@ var placeholders = []struct {
 	pattern *regexp.Regexp
 }{
 	{"a command that no shell has run", regexp.MustCompile(
-		"^\\$\\(.+\\)$|\\$\\([\\w./-]+ .*\\)|`[\\w./-]+( .*)?`$|^(openssl|pwgen|uuidgen|head|cat|node|python3?) +(rand|[-/])")},
+		"^\\$\\(.+\\)$|\\$\\([\\w./-]+ .*\\)|`[\\w./-]+( .*)?`$|^(pwgen|uuidgen|head|cat|node|python3?) +[-/]|openssl +rand|/dev/u?random")},
 	{"an unexpanded variable", regexp.MustCompile(
-		`^\$\{.+\}$|\$\{[A-Z_]{3,}[^}]*\}|\{\{ *[\w.]{3,}.*\}\}|^\$(env:)?([A-Z0-9]+(_+[A-Z0-9]+)+|[a-z0-9]+(_+[a-z0-9]+)+)$|^%[A-Z0-9_]+%$`)},
+		`^\$\{.+\}$|\$\{[A-Z_]{3,}[^}]*\}|\{\{ *[\w.]{3,}.*\}\}|^\$(env:)?([A-Z0-9]+(_+[A-Z0-9]+)+|[a-z0-9]+(_+[a-z0-9]+)+)$|^%[A-Z0-9_]+%$|^<%=? .+%>$`)},
 	{"the location of a secret", regexp.MustCompile(
 		`^(~|\.\.?)?(/[a-z0-9_.-]+){2,}$|^(~|\.\.?)?/(run|etc|var|mnt|opt|srv|home|Users|secrets)/|^[\w.-]*(/[\w.-]+)*\.(secret|txt|key|env)$|` +
 			`^[A-Z]:\\[\w .-]+\\|^[a-z+]{2,}://|^(file|vault|arn:aws):|^projects/.+/secrets/`)},
 	{"a placeholder", regexp.MustCompile(
-		`^<[\w .,'-]+>$|^[A-Z]+(_[A-Z]+){2,}$|^([xX]+|0+|\*+)$|` +
-			`(?i:change[-_ ]?(me|this)|replace[-_ ]?(me|this|with)|placeholder|^your[-_ ].*(secret|key)|(secret|key|goes)[-_ ]here)`)},
+		`^<[\w .,'-]+>$|^([xX]+|0+|\*+)$|(?i:^(change|replace)[-_ ]?(me|this|with)|^your[-_ ].*(secret|key)|[-_ ](secret|key|goes)[-_ ]here$)`)},
 }
 
 // PlaceholderKind describes a secret that is obviously not the intended one, and so can be guessed. It returns "" for any other secret.

@@ -21,3 +21,18 @@ func TestRandomSecretsAreNotPlaceholders(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsArePlaceholdersButChosenWordsAreNot(t *testing.T) {
+	for secret, want := range map[string]bool{
+		"<(openssl rand -hex 32)":                      true,
+		"tr -dc a-z </dev/urandom | head -c 32":        true,
+		"<%= ENV['TRUNKLINE_SECRET'] %>":               true,
+		"INTEGRATION_TEST_ONLY_SECRET":                 false,
+		"ci-secret-not-for-production-change-me":       false,
+		"the-exchange-mechanism-of-my-game-7f3a9c1b20": false,
+	} {
+		if got := PlaceholderKind(secret); (got != "") != want {
+			t.Errorf("%s: got %q", secret, got)
+		}
+	}
+}
