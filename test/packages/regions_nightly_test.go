@@ -120,6 +120,7 @@ func (g *deployedGame) interruptDeploy(m *match) {
 	harness.WaitFor(g.t, "a room on a new backend", func() bool {
 		return g.world.servers["fra"].machine.Command("sh", "-c", `trunkline rooms --json | grep -q "$(ls /opt/game/releases | tail -n 1)"`).Run() == nil
 	})
+	g.expect("rollback", false, "another deploy or rollback is running")
 	harness.Check(g.t, syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
 	_ = cmd.Wait()
 

@@ -71,7 +71,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	return withFleet(ctx, cfg, f, func(ctx context.Context, hosts *fleet) error {
+	return withFleet(ctx, cfg, f, true, func(ctx context.Context, hosts *fleet) error {
 		d := deployment{Config: cfg, fleet: hosts, env: env, nodes: newNodes(hosts, cfg.Upgrade), releases: newReleases(hosts, cfg)}
 		if err := d.check(ctx); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
@@ -86,19 +86,20 @@ func Rollback(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	return withFleet(ctx, cfg, f, func(_ context.Context, hosts *fleet) error {
+	// It does not wait for the locks, because after another rollback it would go back one release too far.
+	return withFleet(ctx, cfg, f, false, func(_ context.Context, hosts *fleet) error {
 		return newReleases(hosts.deployed(), cfg).rollBack()
 	})
 }
 
 // withFleet runs work while it holds the locks of all hosts.
-func withFleet(ctx context.Context, cfg Config, f *file, work func(context.Context, *fleet) error) error {
+func withFleet(ctx context.Context, cfg Config, f *file, mayWait bool, work func(context.Context, *fleet) error) error {
 	sessions, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hosts := &fleet{file: f, say: cfg.progress()}
 	defer hosts.close()
 
-	err := hosts.connect(sessions)
+	err := hosts.connect(sessions, mayWait)
 	if err != nil {
 		err = fmt.Errorf("%w\nNothing was changed", err)
 	} else {

@@ -117,7 +117,7 @@ func parseDocument(text string) (*yaml.Node, error) {
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
+		return nil, fmt.Errorf("%s; check the syntax from that line on, and indent with spaces", strings.TrimPrefix(err.Error(), "yaml: "))
 	}
 	return document.Content[0], nil
 }
@@ -161,7 +161,7 @@ func isEmpty(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && scal
 func parseDomain(node *yaml.Node, key, example string) (string, error) {
 	name, err := domainProfile.ToASCII(strings.TrimSuffix(scalar(node), "."))
 	if err != nil || !strings.Contains(name, ".") || net.ParseIP(name) != nil {
-		return "", errorAt(node, "set %s to a DNS name, such as %s", key, example)
+		return "", errorAt(node, "set %s to a DNS name without https:// or a path, such as %s", key, example)
 	}
 	return name, nil
 }

@@ -23,7 +23,7 @@ type fleet struct {
 }
 
 // connect opens a session to each host, inspects them, and names their nodes.
-func (f *fleet) connect(ctx context.Context) error {
+func (f *fleet) connect(ctx context.Context, mayWait bool) error {
 	for _, line := range f.file.hosts {
 		f.hosts = append(f.hosts, &host{hostLine: line})
 	}
@@ -37,7 +37,7 @@ func (f *fleet) connect(ctx context.Context) error {
 	var errs []error
 	for _, h := range f.hosts { // one at a time, because ssh may prompt
 		f.say("Connecting to %s (%s)", h, h.region)
-		errs = append(errs, h.wrap(h.connect(ctx, f.say)))
+		errs = append(errs, h.wrap(h.connect(ctx, mayWait, f.say)))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err

@@ -125,12 +125,12 @@ func (h *host) resolve(ctx context.Context) error {
 }
 
 // connect opens the session and takes the host's lock.
-func (h *host) connect(ctx context.Context, say progress) (err error) {
+func (h *host) connect(ctx context.Context, mayWait bool, say progress) (err error) {
 	h.shell, err = openShell(ctx, exec.CommandContext(ctx, "ssh", append(h.sshArguments(), asRoot)...))
 	if err != nil {
 		return err
 	}
-	if _, err = h.run("lock", "0"); err == nil || errors.Is(err, errDisconnected) {
+	if _, err = h.run("lock", "0"); err == nil || !mayWait || errors.Is(err, errDisconnected) {
 		return err
 	}
 	say("%s: waiting for another deploy to finish", h)

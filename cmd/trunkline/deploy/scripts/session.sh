@@ -19,7 +19,7 @@ write_file() {
 
 # A step inherits the lock, so it keeps other deploys out even if it outlives its connection.
 lock() {
-  flock --wait "$1" 9 || fail "another deploy is running on this host; try again when it has finished"
+  flock --wait "$1" 9 || fail "another deploy or rollback is running on this host; try again when it has finished"
 }
 
 # serve MARK SECONDS handles requests until the connection closes or is idle for SECONDS. A request is a line with a function and its
