@@ -44,7 +44,7 @@ export declare class Room<RoomData = any, SessionData = any> {
      * many posts are unsent. The handler `postFailed` learns of a post that is given up later.
      * @param {string} target the name or ID of a room of the same app, which is loaded if necessary
      * @param {Data} data
-     * @param {{ region?: string }} [options] `region`, such as a `session.region`, is where the post opens a new target. A room that is
+     * @param {{ region?: string }} [options] `region`, such as a `session.info.region`, is where the post opens a new target. A room that is
      *   running or has a home stays where it is. An empty or unknown region means the region of this backend's node
      */
     post(target: string, data: Data, options?: {
@@ -152,11 +152,6 @@ export declare class Session<SessionData = any> {
     constructor(state: SessionState, user: string, info: Info);
     /** Whether the client has a connection. It is true from `join` or `reconnect` until `disconnect` or `leave`. */
     get connected(): boolean;
-    /**
-     * The region of the node that the client is connected to, or "" if it is unknown. It changes when the client resumes at a node in
-     * another region. It does not depend on where the room runs, or on the client's `region` option.
-     */
-    get region(): string;
     /** The current round-trip time to the client's node in milliseconds. It is `info.rtt` until the node has measured it. */
     get rtt(): number;
     /**

@@ -40,7 +40,7 @@ export declare class UnsavableSearch {
      * result.
      * @param {Buffer} content
      */
-    checkContent(content: Buffer): Buffer;
+    checkContent(content: Buffer): Buffer<ArrayBufferLike>;
     /**
      * Marks `save` as failed, and returns the suspect messages, as a map from each client to the number of its last handled message. Further
      * failures in a row return the map of the first.

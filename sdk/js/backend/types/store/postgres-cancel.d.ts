@@ -1,3 +1,5 @@
+/** Reports whether an error comes from pg's `query_timeout`, which has no code. @param {any} error */
+export declare const isTimeout: (error: any) => boolean;
 /**
  * Marks the statement that failed with this error for cancellation, if it timed out. Never cancel a statement whose result is still
  * awaited: a canceled wait for a standby reports success.

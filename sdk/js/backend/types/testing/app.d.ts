@@ -107,13 +107,13 @@ export declare class TestApp<RoomData = any> {
     /** The posts that the app's rooms have committed so far, oldest first. Call `awaitPosts` first, to include all that were made. */
     get posts(): {
         target: string;
-        data: Buffer;
+        data: Buffer<ArrayBuffer>;
         region: string;
     }[];
     /**
      * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
      * @param {string} room @param {User} user
-     * @param {{ region?: string }} [options] `region` becomes the `session.region`, as if the player's node were there. The default is "local"
+     * @param {{ region?: string }} [options] `region` becomes the `session.info.region`, as if the player's node were there. The default is "local"
      */
     join(room: string, user: User, options?: {
         region?: string;
