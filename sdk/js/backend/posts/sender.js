@@ -51,7 +51,7 @@ const roomOf = (app, name) => isId(name) ? name : createHash("sha256").update(ap
 
 /**
  * Returns a post's data as bytes. It throws if the target's name, the data or the region is invalid, or the data exceeds 32 KiB.
- * @param {string} target @param {Data} data
+ * @param {string} target @param {Data} data @param {string} [region]
  */
 function checkPost(target, data, region) {
   checkText("the target of a post", target, 1, MAX_TARGET);

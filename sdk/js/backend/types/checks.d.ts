@@ -17,7 +17,7 @@ export declare function checkInteger(field: string, value: number, min: number, 
  * Returns the UTF-8 bytes of a string. The errors omit the value, because it may be a secret.
  * @param {string} field @param {unknown} value @param {number} min @param {number} max
  */
-export declare function checkText(field: string, value: unknown, min: number, max: number): Buffer<ArrayBuffer>;
+export declare function checkText(field: string, value: unknown, min: number, max: number): Buffer;
 /** Throws unless a region is empty, or is up to 64 bytes of printable text. @param {string} field @param {string} region */
 export declare function checkRegion(field: string, region: string): void;
 /** @param {string} kind @param {object} object @param {string[]} known */
@@ -29,6 +29,6 @@ export declare function warnUnknownKeys(caller: string, options: object, known: 
 export type Data = string | ArrayBuffer | ArrayBufferView;
 /** @typedef {string | ArrayBuffer | ArrayBufferView} Data */
 /** @param {Data} data @param {number} limit @param {string} [name] what the error calls the data */
-export declare function checkMessage(data: Data, limit: number, name?: string): Buffer<ArrayBuffer> | Uint8Array<ArrayBufferLike>;
+export declare function checkMessage(data: Data, limit: number, name?: string): Buffer | Uint8Array;
 /** Truncates a close reason to the protocol's limit, at a character boundary. @param {string} reason */
-export declare function encodeReason(reason: string): Buffer<ArrayBuffer>;
+export declare function encodeReason(reason: string): Buffer;

@@ -64,5 +64,5 @@ export declare class StoreMonitor implements Bucket {
      * room, and returns undefined if the store fails. An empty list gets no answer, and requests a check even without rooms.
      * @param {Uint8Array} list the payload of a Hold frame
      */
-    findRooms(list: Uint8Array): Promise<Buffer<ArrayBuffer> | undefined>;
+    findRooms(list: Uint8Array): Promise<Buffer | undefined>;
 }

@@ -45,7 +45,7 @@ export declare class StoredRoom {
     /** @param {RoomState} room @param {Router} router @param {StoreMonitor} bucket */
     constructor(room: RoomState, router: Router, bucket: StoreMonitor);
     /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
-    open(clientsWait: boolean): Promise<Buffer<ArrayBuffer> | undefined>;
+    open(clientsWait: boolean): Promise<Buffer | undefined>;
     /** @type {ReadonlyMap<string, number>} */
     get lastHandled(): ReadonlyMap<string, number>;
     get uncommitted(): boolean;

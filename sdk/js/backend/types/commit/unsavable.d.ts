@@ -40,7 +40,7 @@ export declare class UnsavableSearch {
      * result.
      * @param {Buffer} content
      */
-    checkContent(content: Buffer): Buffer<ArrayBufferLike>;
+    checkContent(content: Buffer): Buffer;
     /**
      * Marks `save` as failed, and returns the suspect messages, as a map from each client to the number of its last handled message. Further
      * failures in a row return the map of the first.

@@ -11,7 +11,7 @@ export declare class BackendRegion {
      * whose region it has adopted. If the round trip is unknown, only that same node qualifies, and only while the region is empty.
      * @param {string} [remote] @param {number} [roundTrip] if it is known
      */
-    nameAt(remote?: string, roundTrip?: number): Buffer<ArrayBufferLike> | undefined;
+    nameAt(remote?: string, roundTrip?: number): Buffer | undefined;
     /**
      * Adopts the region of a tunnel's node as the backend's, and remembers that node's address and round trip.
      * @param {import("../tunnel/tunnel.js").Tunnel} tunnel @param {string} remote

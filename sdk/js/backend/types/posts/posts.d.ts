@@ -74,11 +74,11 @@ export declare const batchHeadSize: (name: string) => number;
  * Encodes the payload of a Post frame: the optional region and sender info, the target's name, the sender's ID and name, and the posts.
  * @param {string} target @param {Batch} batch @param {SenderInfo} [info] needs MORE_RETRIES @param {string} [region] needs MORE_POST_REGIONS
  */
-export declare function encodePostRequest(target: string, { sender, name, posts }: Batch, info?: SenderInfo, region?: string): Buffer<ArrayBuffer>;
+export declare function encodePostRequest(target: string, { sender, name, posts }: Batch, info?: SenderInfo, region?: string): Buffer;
 /** @param {Buffer} bytes @returns {Batch | undefined} */
 export declare const decodeBatch: (bytes: Buffer) => Batch | undefined;
 /** @param {Answer} answer */
-export declare function encodeAnswer({ finished, outcome, detail }: Answer): Buffer<ArrayBuffer>;
+export declare function encodeAnswer({ finished, outcome, detail }: Answer): Buffer;
 /** @param {Buffer} bytes @returns {Answer | undefined} */
 export declare function decodeAnswer(bytes: Buffer): Answer | undefined;
 /**
@@ -87,10 +87,10 @@ export declare function decodeAnswer(bytes: Buffer): Answer | undefined;
  */
 export declare function decodeResult(payload: Uint8Array): Result;
 /** @param {StoredOutbox} outbox */
-export declare function encodeOutbox({ lastCounter, name, posts }: StoredOutbox): Buffer<ArrayBuffer>;
+export declare function encodeOutbox({ lastCounter, name, posts }: StoredOutbox): Buffer;
 /** @param {Buffer} bytes @returns {StoredOutbox | undefined} */
 export declare const decodeOutbox: (bytes: Buffer) => StoredOutbox | undefined;
 /** @param {StoredSenders} senders */
-export declare function encodeSenders({ horizon, list }: StoredSenders): Buffer<ArrayBuffer>;
+export declare function encodeSenders({ horizon, list }: StoredSenders): Buffer;
 /** @param {Buffer} bytes @returns {StoredSenders | undefined} */
 export declare const decodeSenders: (bytes: Buffer) => StoredSenders | undefined;

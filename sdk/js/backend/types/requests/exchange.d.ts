@@ -52,9 +52,9 @@ export declare class Exchange {
      */
     handle(frame: Required<Frame>): void;
     /** The request's body. It is undefined until it has arrived, and after `takeBody`. */
-    get body(): Buffer<ArrayBufferLike> | undefined;
+    get body(): Buffer | undefined;
     /** Returns the request's body, or an empty buffer if there is none. It drops the body, and frees it in the tunnel's flow control. */
-    takeBody(): Buffer<ArrayBufferLike>;
+    takeBody(): Buffer;
     /** Stores the response for `send`, or cancels its body if the exchange has ended, and returns the exchange. @param {Reply} reply */
     prepare(reply: Reply): this;
     /**

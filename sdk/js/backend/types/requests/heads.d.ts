@@ -15,7 +15,7 @@ export declare class RequestHead {
     /** Whether the client's node supports a response window that grows. */
     extended: boolean;
     method: string;
-    target: Buffer<ArrayBufferLike>;
+    target: Buffer;
     /** The request's headers, as pairs of a lowercase name and a Latin-1 value. @type {[string, string][]} */
     headers: [string, string][];
     /** @param {Buffer} bytes */
@@ -37,13 +37,13 @@ export declare class RequestHead {
      */
     locationInRoom(location: string): string;
     /** Returns the encoded head of the response 101 that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
-    acceptUpgrade(): Buffer<ArrayBuffer>;
+    acceptUpgrade(): Buffer;
 }
 /**
  * Encodes a response's headers as Latin-1 lines. It throws if a value has a control character, or the head would exceed 20 KiB, because
  * a node would reject that.
  * @param {Iterable<[string, string]>} headers
  */
-export declare function encodeHeaders(headers: Iterable<[string, string]>): Buffer<ArrayBuffer>;
+export declare function encodeHeaders(headers: Iterable<[string, string]>): Buffer;
 /** @param {number} status @param {Buffer} headers @param {boolean} whole */
-export declare function encodeResponseHead(status: number, headers: Buffer, whole: boolean): Buffer<ArrayBuffer>;
+export declare function encodeResponseHead(status: number, headers: Buffer, whole: boolean): Buffer;

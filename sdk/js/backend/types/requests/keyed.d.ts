@@ -2,7 +2,7 @@ import { Reply } from "./reply.js";
 import type { RequestHead } from "./heads.js";
 import type { Caller } from "./requests.js";
 /** @param {(Buffer | string)[]} parts strings are Latin-1 */
-export declare function hash(...parts: (Buffer | string)[]): Buffer<ArrayBuffer>;
+export declare function hash(...parts: (Buffer | string)[]): Buffer;
 /** @param {RequestHead} head */
 export declare const hasKey: (head: RequestHead) => boolean;
 /**
@@ -10,7 +10,7 @@ export declare const hasKey: (head: RequestHead) => boolean;
  * caller. It returns undefined for a GET, a HEAD or a request without a key.
  * @param {RequestHead} head @param {Caller} caller @param {Buffer} body
  */
-export declare function identify(head: RequestHead, { user, info }: Caller, body: Buffer): Buffer<ArrayBuffer> | undefined;
+export declare function identify(head: RequestHead, { user, info }: Caller, body: Buffer): Buffer | undefined;
 /**
  * The last requests with an Idempotency-Key that one room has handled, so that a repeated one is answered without the handler. The list
  * is bounded, and old or large responses keep only their status.
@@ -19,9 +19,9 @@ export declare class KeyedRequests {
     #private;
     /** @param {Buffer} section the result of `encode` */
     constructor(section?: Buffer);
-    encode(): Buffer<ArrayBuffer>;
+    encode(): Buffer;
     /** Encodes only the recent keys, which outlive the room's deletion. It omits their responses, which are deleted with the room's data. */
-    encodeRecent(): Buffer<ArrayBuffer>;
+    encodeRecent(): Buffer;
     forgetOld(): void;
     /**
      * Returns the remembered response for a request's Idempotency-Key, or undefined if the key is not listed. If the key belongs to another

@@ -2,8 +2,8 @@
 export declare class Reply {
     #private;
     status: number;
-    headers: Buffer<ArrayBufferLike>;
-    body: Buffer<ArrayBufferLike>;
+    headers: Buffer;
+    body: Buffer;
     /** Whether the body is the event stream of a GET, which is not expected to end. */
     endless: boolean;
     /** Whether the SDK itself refuses the request, for a temporary reason. */

@@ -18,7 +18,7 @@ export declare function fetchFromRoom(room: RoomState, target: string, path: str
  * Encodes a request to the room `target` as the bytes of a FetchRequest. It throws for an invalid header, or a head that is too large.
  * @param {string} target @param {Request} request @param {Buffer} body
  */
-export declare function encodeRequest(target: string, request: Request, body: Buffer): Buffer<ArrayBuffer>;
+export declare function encodeRequest(target: string, request: Request, body: Buffer): Buffer;
 export type OpenFetch = {
     parts: Buffer[];
     missing: number;

@@ -120,7 +120,7 @@ export declare class RoomState {
     /** @param {string} name */
     setName(name: string): void;
     /** Returns the bytes of a message, or throws if the room cannot send it. @param {Data} data @param {boolean} unreliable */
-    checkSend(data: Data, unreliable: boolean): Buffer<ArrayBuffer> | Uint8Array<ArrayBufferLike>;
+    checkSend(data: Data, unreliable: boolean): Buffer | Uint8Array;
     /** @param {Task} action @returns {Promise<boolean>} */
     do(action: Task): Promise<boolean>;
     /** Asks the node to remove the room. The room is evicted when the node confirms. */

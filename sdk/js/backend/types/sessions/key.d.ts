@@ -9,6 +9,6 @@ export declare const sessionKey: ({ client, user }: {
 }) => string;
 /** Splits a result of `sessionKey` into the client's ID and the user. @param {string} key */
 export declare const splitSessionKey: (key: string) => {
-    client: Buffer<ArrayBuffer>;
-    user: Buffer<ArrayBuffer>;
+    client: Buffer;
+    user: Buffer;
 };

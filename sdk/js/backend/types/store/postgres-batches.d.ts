@@ -16,5 +16,5 @@ export declare class Batches {
      * statement of its own, and a read whose file is too large for the batch is repeated in one.
      * @param {Call} call
      */
-    run(call: Call): Promise<Buffer<ArrayBufferLike>[]>;
+    run(call: Call): Promise<Buffer[]>;
 }

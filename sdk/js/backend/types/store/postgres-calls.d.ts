@@ -44,7 +44,7 @@ export declare const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('tran
 /** @param {Call} call */
 export declare const isWrite: ({ op }: Call) => boolean;
 /** Views bytes as a Buffer, because some drivers return a Uint8Array. @param {Uint8Array} bytes */
-export declare const asBuffer: (bytes: Uint8Array) => Buffer<ArrayBufferLike>;
+export declare const asBuffer: (bytes: Uint8Array) => Buffer;
 /**
  * Runs a batch of bucket calls as one statement, and turns its rows into an answer for each call. A row has a call's number as an int32,
  * and then one of its values.

@@ -15,7 +15,7 @@ export declare const SEAL = 1, STATE = 2;
 /** @param {string} text */
 export declare const isKindName: (text: string) => boolean;
 /** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
-export declare function encodeRecord(kind: number, epoch: bigint, base: number, state: State): Buffer<ArrayBuffer>;
+export declare function encodeRecord(kind: number, epoch: bigint, base: number, state: State): Buffer;
 /**
  * Decodes a record into its kind, epoch, base and state, or returns undefined if it is damaged. It throws for a record of a newer format,
  * whose unknown parts the next commit would lose.
@@ -33,7 +33,7 @@ export declare function decodeRecord(data: Buffer, folder: string): {
         senders?: import("../posts/posts.js").StoredSenders;
         connected?: string[];
         name?: string;
-        content: Buffer<ArrayBufferLike>;
+        content: Buffer;
         handled: Message[];
         failed: Message[];
     };

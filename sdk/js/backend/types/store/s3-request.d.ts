@@ -18,5 +18,5 @@ export declare class S3Request {
      * retries temporary failures with backoff until the deadline or MAX_ATTEMPTS, refreshes rejected credentials once, and otherwise throws.
      * @param {AbortSignal} deadline @param {number} [expected]
      */
-    run(deadline: AbortSignal, expected?: number): Promise<Buffer<ArrayBuffer> | undefined>;
+    run(deadline: AbortSignal, expected?: number): Promise<Buffer | undefined>;
 }

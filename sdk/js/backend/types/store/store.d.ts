@@ -111,7 +111,7 @@ export declare function readRecord(bucket: ReadOnlyBucket, folder: string, numbe
         senders?: StoredSenders;
         connected?: string[];
         name?: string;
-        content: Buffer<ArrayBufferLike>;
+        content: Buffer;
         handled: Message[];
         failed: Message[];
     };
@@ -126,7 +126,7 @@ export declare function readName(bucket: ReadOnlyBucket, folder: string, files: 
 /** The file store/id contains the store's ID as 8 hexadecimal digits and a newline. */
 export declare const ID_FOLDER = "store", ID_NAME = "id";
 /** @param {number} id */
-export declare const formatID: (id: number) => Buffer<ArrayBuffer>;
+export declare const formatID: (id: number) => Buffer;
 /** Begins the text that `trunkline store copy` puts in place of the ID. The rest says what to do. */
 export declare const CLOSED_PREFIX = "not for backends: ";
 /** A bucket is unusable, and the message says what to do. */

@@ -107,7 +107,7 @@ export declare class TestApp<RoomData = any> {
     /** The posts that the app's rooms have committed so far, oldest first. Call `awaitPosts` first, to include all that were made. */
     get posts(): {
         target: string;
-        data: Buffer<ArrayBuffer>;
+        data: Buffer;
         region: string;
     }[];
     /**

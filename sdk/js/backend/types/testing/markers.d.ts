@@ -7,7 +7,7 @@ export declare class Markers {
     /** The number of the latest marker, or 0 before the first. */
     latest: number;
     /** Returns the bytes of the latest marker: the kit's prefix, followed by the marker's number. */
-    encode(): Buffer<ArrayBuffer>;
+    encode(): Buffer;
     /** Returns the number of a marker, or undefined for any other message. @param {Buffer} message */
     decode(message: Buffer): number | undefined;
 }

@@ -34,7 +34,7 @@ export type PlayerEvents = {
 export declare const DECODERS: {
     text: (/** @type {Buffer} */ data: Buffer) => string;
     json: (/** @type {Buffer} */ data: Buffer) => any;
-    bytes: (/** @type {Buffer} */ data: Buffer) => Buffer<ArrayBufferLike>;
+    bytes: (/** @type {Buffer} */ data: Buffer) => Buffer;
 };
 /** The players of one test. It knows when the backend has caught up with their connections. */
 export declare class Roster {

@@ -65,7 +65,7 @@ export type Registration = {
     texts: Buffer[];
 };
 /** Returns the bytes that ask a node whether it can register a backend at once. They have no effect on the node. */
-export declare const encodeProbe: () => Buffer<ArrayBuffer>;
+export declare const encodeProbe: () => Buffer;
 /**
  * Returns the first bytes of a tunnel: the hello, the Register frame, and the Hold frames for the rooms in memory.
  * @param {Registration} registration
@@ -74,14 +74,14 @@ export declare const encodeProbe: () => Buffer<ArrayBuffer>;
 export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, takesNodeRegion, texts }: Registration, rooms: {
     id: bigint;
     epoch: bigint;
-}[]): Buffer<ArrayBuffer>;
+}[]): Buffer;
 /** @param {Uint8Array} payload */
 export declare function decodeRegistered(payload: Uint8Array): {
     heartbeatMs: number;
     window: number;
     leaseMs: number;
-    region: Buffer<ArrayBuffer>;
-    app: Buffer<ArrayBuffer> | undefined;
+    region: Buffer;
+    app: Buffer | undefined;
 };
 export type Info = {
     /**

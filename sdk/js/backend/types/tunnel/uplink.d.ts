@@ -47,7 +47,7 @@ export declare class Uplink {
      * @param {Required<Frame>} frame
      * @param {number} limit
      */
-    assemble({ flags, size, payload }: Required<Frame>, limit: number): Buffer<ArrayBuffer> | undefined;
+    assemble({ flags, size, payload }: Required<Frame>, limit: number): Buffer | undefined;
     /** Gives the node back the credit for a reliable message. @param {number} size */
     consume(size: number): void;
     /** Drops the queued frames and ignores further frames. Queued Close frames are still sent, because they free their channels. */

@@ -51,8 +51,8 @@ export declare const adopt: (member: object, surroundings: Surroundings) => unde
 export declare function runOf(member: object): Run;
 /** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
 export declare function currentRun(): Run | undefined;
-/** @param {Pick<Session, "user" | "name" | "region">} session @returns {Caller} */
-export declare const callerOf: ({ user, name, region }: Pick<Session, "user" | "name" | "region">) => Caller;
+/** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
+export declare const callerOf: ({ user, name, info }: Pick<Session, "user" | "name" | "info">) => Caller;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
 /**
