@@ -6,6 +6,8 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"os/exec"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -41,6 +43,9 @@ func TestDeployedMatchSurvivesEverything(t *testing.T) {
 	match.move()
 	game.interruptDeploy(match)
 
+	game.interrupt("rollback", "Publishing the web client", func() {
+		harness.WaitFor(t, "the publication", func() bool { return strings.Contains(w.servers["fra"].run("readlink /opt/game/page"), second) })
+	})
 	game.succeeds("rollback", "Release "+second+" is live")
 	game.succeeds("rollback", "Release "+grown+" is live")
 	if w.liveRelease() != grown {
@@ -102,30 +107,44 @@ func (g *deployedGame) deployBrokenReleases() {
 	harness.Check(g.t, os.Remove(g.dir+"/deploy.env"))
 }
 
-// interruptDeploy kills a deploy and its ssh in the middle of the rollout, and resumes it.
-func (g *deployedGame) interruptDeploy(m *match) {
-	g.write("server/main.ts", g.read("server/main.ts")+`console.log("third release");`)
-	cmd := g.npmRun("deploy --watch 1m")
+// interrupt kills a command and its ssh once it has printed a text and meanwhile has returned.
+func (g *deployedGame) interrupt(script, text string, meanwhile func()) {
+	cmd := g.npmRun(script)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	out, err := cmd.StdoutPipe()
 	harness.Check(g.t, err)
 	harness.Check(g.t, cmd.Start())
 	lines := bufio.NewScanner(out)
-	for lines.Scan() && !strings.Contains(lines.Text(), "trying the first rooms") {
+	for lines.Scan() && !strings.Contains(lines.Text(), text) {
 		g.t.Log(lines.Text())
 	}
 	if lines.Text() == "" {
-		g.t.Fatal("the deploy ended before its rollout")
+		g.t.Fatalf("npm run %s did not print %q", script, text)
 	}
-	harness.WaitFor(g.t, "a room on a new backend", func() bool {
-		return g.world.servers["fra"].machine.Command("sh", "-c", `trunkline rooms --json | grep -q "$(ls /opt/game/releases | tail -n 1)"`).Run() == nil
-	})
-	g.expect("rollback", false, "another deploy or rollback is running")
+	// The command must not get any further while the hosts finish their step.
+	harness.Check(g.t, exec.Command("pkill", "-STOP", "--pgroup", strconv.Itoa(cmd.Process.Pid), "--exact", "trunkline").Run())
+	meanwhile()
 	harness.Check(g.t, syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
 	_ = cmd.Wait()
+	for _, s := range g.world.servers {
+		s.run("flock --wait 120 /run/game-deploy.lock true")
+	}
+}
+
+// interruptDeploy kills a deploy in the middle of its rollout, and resumes it.
+func (g *deployedGame) interruptDeploy(m *match) {
+	fra := g.world.servers["fra"]
+	g.write("server/main.ts", g.read("server/main.ts")+`console.log("third release");`)
+	g.interrupt("deploy --watch 1m", "trying the first rooms", func() {
+		harness.WaitFor(g.t, "a room on a new backend", func() bool {
+			return fra.machine.Command("sh", "-c", `trunkline rooms --json | grep -q "$(ls /opt/game/releases | tail -n 1)"`).Run() == nil
+		})
+		g.expect("rollback", false, "another deploy or rollback is running")
+	})
+	fra.run(`! systemctl is-enabled "game@$(ls /opt/game/releases | tail -n 1)"`) // a reboot must not start an unchecked release
 
 	m.move()
-	g.succeeds("deploy")
+	g.succeeds("deploy", "after an unfinished deploy")
 	g.world.servers["syd"].run(fmt.Sprintf("grep -q 'third release' /opt/game/releases/%s/server/main.js", g.world.liveRelease()))
 	m.move()
 }

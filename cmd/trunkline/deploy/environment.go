@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -146,14 +145,20 @@ func (e *environment) provide(f *fleet, change StoreChange) (map[*host]envFile, 
 	}
 	wanted := map[*host]envFile{}
 	for _, h := range f.hosts {
-		v := maps.Clone(e.variables)
-		v["APP_ID"], v["DATABASE_URL"], v["NODE_URL"] = appID, e.database.urlFor(h).String(), tunnelAddress(h, f.file)
-		wanted[h] = shared.with(v)
+		wanted[h] = shared.with(e.variables).with(e.variablesOf(h, f.file))
 	}
 
 	// The secret is saved before the app is created, so that an interruption cannot lose it.
-	unused := f.where(func(h *host) bool { return h.env == "" || len(h.releases) == 0 })
-	if err := unused.each(func(h *host) error { return h.writeEnv(wanted[h]) }); err != nil {
+	err := f.each(func(h *host) error {
+		switch {
+		case len(h.releases) == 0:
+			return h.writeEnv(wanted[h])
+		case h.env == "": // it first runs the live release, which must not get the changes
+			return h.writeEnv(shared.with(e.variablesOf(h, f.file)))
+		}
+		return nil
+	})
+	if err != nil {
 		return nil, err
 	}
 	exists, err := hasApp(f.hosts[0])
@@ -162,6 +167,10 @@ func (e *environment) provide(f *fleet, change StoreChange) (map[*host]envFile, 
 		err = f.hosts[0].call("create_app", appID, e.variables["APP_SECRET"])
 	}
 	return wanted, err
+}
+
+func (e *environment) variablesOf(h *host, f *file) variables {
+	return variables{"APP_ID": appID, "DATABASE_URL": e.database.urlFor(h).String(), "NODE_URL": tunnelAddress(h, f)}
 }
 
 func (h *host) writeEnv(env envFile) error {
@@ -194,6 +203,7 @@ func tunnelAddress(h *host, f *file) string {
 
 func (e *environment) provideStore(f *fleet, change StoreChange) error {
 	if e.usesOwnDatabase() {
+		drainUnlisted(f)
 		if err := e.database.setUp(f); err != nil {
 			return err
 		}
@@ -210,6 +220,19 @@ func (e *environment) provideStore(f *fleet, change StoreChange) error {
 		return e.moveStore(f)
 	}
 	return nil
+}
+
+// drainUnlisted moves the rooms off the backends that are about to lose the database. If that fails, the rooms leave when their commits do.
+func drainUnlisted(f *fleet) {
+	var list admin.BackendList
+	_ = f.hosts[0].query(&list, "backends")
+	for _, b := range list.Backends {
+		isListed := f.first(func(h *host) bool { return h.nodeID == b.NodeID || strings.HasSuffix(b.BackendName, "-"+h.nodeID) }) != nil
+		if b.App == appID && !isListed && !b.Draining {
+			f.say("Draining backend %q, whose host is not listed", b.BackendName)
+			_ = f.hosts[0].call("trunkline", "drain", "--kind", "backend", "--app", appID, b.BackendName)
+		}
+	}
 }
 
 // moveStore copies the rooms while the game runs, and then stops the backends for the last changes. The two stores keep the move's progress,

@@ -40,6 +40,7 @@ type host struct {
 	env      envFile
 	live     string    // the release whose web client it serves
 	serial   int       // how many releases the fleet had published when it published live
+	rollback string    // the target of a rollback that has not finished
 	releases []release // as of the last inspect, without those that this deploy has installed since
 }
 
@@ -179,6 +180,7 @@ func (h *host) learn(facts map[string]string) (err error) {
 	}
 
 	h.env = envFile(facts["variables"])
+	h.rollback = word("rollback")
 	h.serial, _ = strconv.Atoi(word("serial"))
 	if page := word("page"); strings.HasPrefix(page, "releases/") {
 		h.live = path.Base(path.Dir(page))

@@ -14,7 +14,12 @@ import (
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
 )
 
-const releaseNameLayout = "20060102-150405"
+const (
+	releaseNameLayout = "20060102-150405"
+	rollbackFile      = "/opt/game/rollback"
+	// These are the seconds that a backend gets to connect. A deploy goes on without the live release, which may be hung.
+	startWait, liveWait = "45", "10"
+)
 
 // releases makes one release live on all hosts. A release is live once a host has published it, which happens only after its rollout.
 type releases struct {
@@ -83,6 +88,16 @@ func (r *releases) release(b build, wanted map[*host]envFile) error {
 		}
 	}
 
+	// The backends of an interrupted deploy would count as old ones, and excuse the same failures in this release.
+	if r.live != "" && !r.force && r.hasUnfinishedRelease() {
+		r.say("Returning to release %s after an unfinished deploy", r.live)
+		if err := r.switchTo(r.live); errors.Is(err, errDisconnected) {
+			return err
+		} else if err != nil {
+			r.say("Some rooms need the unfinished release, so it keeps running")
+		}
+	}
+
 	name := r.nextName(time.Now())
 	r.say("Uploading release %s", name)
 	err := r.each(func(h *host) error {
@@ -114,24 +129,29 @@ func (r *releases) rollBack() error {
 	if r.source == nil {
 		return errors.New("the hosts have no release yet")
 	}
-	// A rollback that was interrupted while it published must not go back a second time.
-	wasRollingBack := r.lagging().first(func(h *host) bool { return h.live > r.live }) != nil
 	if err := r.catchUp(); err != nil {
 		return err
 	}
 
-	hasUnfinishedRelease := r.first(func(h *host) bool {
-		return slices.ContainsFunc(h.releases, func(other release) bool { return other.isPending && other.isRunning })
-	}) != nil
-	if wasRollingBack || hasUnfinishedRelease {
+	// A rollback that was interrupted after it published must not go back a second time.
+	if r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
 		return r.switchTo(r.live)
 	}
 	for _, earlier := range slices.Backward(r.source.releases) {
 		if earlier.name < r.live && !earlier.isPending {
+			if err := r.each(func(h *host) error { return h.call("write_file", rollbackFile, "644", earlier.name) }); err != nil {
+				return err
+			}
 			return r.switchTo(earlier.name)
 		}
 	}
 	return errors.New("there is no earlier release")
+}
+
+func (r *releases) hasUnfinishedRelease() bool {
+	return r.first(func(h *host) bool {
+		return slices.ContainsFunc(h.releases, func(other release) bool { return other.isPending && other.isRunning })
+	}) != nil
 }
 
 // switchTo starts a release's backends, hands all rooms to them in one rollout, and publishes the release.
@@ -139,27 +159,31 @@ func (r *releases) switchTo(name string) error {
 	var drained string
 	if r.live != "" && name != r.live {
 		// The live release serves during the rollout and after a failure. If it cannot start, the new one may be its fix.
-		_ = r.each(func(h *host) error { return h.call("start_backend", r.live, h.nodeID) })
+		_ = r.each(func(h *host) error { return h.call("start_backend", r.live, h.nodeID, liveWait) })
 		if !r.force {
 			drained = "drained"
 		}
 	}
 
 	r.say("Starting the backends of release %s", name)
-	if err := r.each(func(h *host) error { return h.call("start_backend", name, h.nodeID, drained) }); err != nil {
+	if err := r.each(func(h *host) error { return h.call("start_backend", name, h.nodeID, startWait, drained) }); err != nil {
 		return r.abandon(name, err)
 	}
-	keep, err := r.handOver(name)
+	keep, err := r.handOver(name, true)
 	if err != nil {
 		return err
 	}
 
 	if name != r.live {
 		r.serial++
+		r.say("Publishing the web client, and stopping the old backends")
 	}
 	if err := r.each(func(h *host) error {
 		return h.call(append([]string{"publish", name, strconv.Itoa(r.serial)}, keep...)...)
 	}); err != nil {
+		return err
+	}
+	if err := r.each(func(h *host) error { return h.call("rm", "-f", rollbackFile) }); err != nil {
 		return err
 	}
 	r.say("Release %s is live", name)
@@ -167,7 +191,7 @@ func (r *releases) switchTo(name string) error {
 }
 
 // handOver gives all rooms to a release's backends. It returns the releases that rooms still need for their version.
-func (r *releases) handOver(name string) (keep []string, err error) {
+func (r *releases) handOver(name string, mayRetry bool) (keep []string, err error) {
 	own, others, err := r.backendsOf(name)
 	if err != nil {
 		return nil, err
@@ -190,6 +214,11 @@ func (r *releases) handOver(name string) (keep []string, err error) {
 	var report rollout.Report
 	_ = json.Unmarshal([]byte(text), &report) // a rollout that rejects its flags has no report
 	if status != "0" {
+		// A rollout refuses to begin if an old backend ends just then, as a hung one does.
+		hasNotBegun := status == "1" && report.Undone == nil
+		if _, left, err := r.backendsOf(name); err == nil && mayRetry && len(left) < len(others) && hasNotBegun {
+			return r.handOver(name, false)
+		}
 		return nil, r.fail(name, report)
 	}
 	for _, left := range report.Left {
@@ -246,8 +275,9 @@ func (r *releases) fail(name string, report rollout.Report) error {
 		return err
 	}
 	if len(report.Needed) > 0 || len(others) == 0 {
-		return errors.Join(r.open(own), fmt.Errorf("release %s failed, but its backends keep running, because no others can serve all rooms. "+
-			"The web client is unchanged. Deploy a fix, or deploy again with --force", name))
+		enabled := r.each(func(h *host) error { return h.call("systemctl", "enable", "--quiet", "game@"+name) })
+		return errors.Join(r.open(own), enabled, fmt.Errorf("release %s failed, but its backends keep running, because no others can serve all rooms. "+
+			"The web client is unchanged. Deploy a fix, or repeat the command with --force", name))
 	}
 	if !slices.ContainsFunc(others, func(b admin.Backend) bool { return !b.Draining }) {
 		if err := r.open(others); err != nil {

@@ -38,6 +38,7 @@ set_up_database() {
 
   write_file "$conf/conf.d/game.conf" 644 "# 'trunkline deploy' replaces this file.
 listen_addresses = '$listen'
+max_connections = 300
 ssl = on
 ssl_cert_file = '/etc/game/database/server.crt'
 ssl_key_file = '/etc/game/database/server.key'

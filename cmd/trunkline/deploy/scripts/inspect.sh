@@ -41,6 +41,7 @@ inspect() {
   fact variables cat /etc/game.env
   fact page readlink /opt/game/page
   fact serial cat /opt/game/serial
+  fact rollback cat /opt/game/rollback
   fact releases list_releases
 }
 

@@ -28,25 +28,30 @@ show_log() {
     awk '{ frames = /^ +at / ? frames + 1 : 0 } frames < 3 && !/: undefined,?$/ && !seen[$0]++' | tail -n 35 >&2 || true
 }
 
-# start_backend RELEASE NODE [drained] returns when the backend has connected. It is enabled first, because it may get rooms that only it
-# can load. The backends that setup.sh's unit has started have no node in their names.
+# start_backend RELEASE NODE SECONDS [drained] returns when the backend has connected. A reboot starts it only once it is published. The
+# backends that setup.sh's unit has started have no node in their names.
 start_backend() {
-  systemctl enable --quiet --now "game@$1"
-  restarts=$(systemctl show --value -p NRestarts "game@$1")
-  for ((end = SECONDS + 45; SECONDS < end; )); do
+  allowed=0
+  [[ $(systemctl is-active "game@$1") != activ* ]] || allowed=1 # its present attempt may predate the fix
+  systemctl start "game@$1"
+  allowed=$((allowed + $(systemctl show --value -p NRestarts "game@$1")))
+  for ((end = SECONDS + $3; SECONDS < end; )); do
     attached=$(trunkline backends --json 2>/dev/null || true)
     if grep -qF -e "\"$1-$2\"" -e "\"$1\"" <<<"$attached"; then
-      [ -z "${3:-}" ] || trunkline drain --kind backend "$1-$2" >/dev/null 2>&1 || true # the rollout drains it too
+      [ -z "${4:-}" ] || trunkline drain --kind backend "$1-$2" >/dev/null 2>&1 || true # the rollout drains it too
       return
     fi
-    [ "$(systemctl show --value -p NRestarts "game@$1")" = "$restarts" ] || break
+    [ "$(systemctl show --value -p NRestarts "game@$1")" -le "$allowed" ] || break
     sleep 0.2
   done
   show_log "$1"
   fail "the backend of release $1 does not start"
 }
 
-stop_backend() { systemctl disable --quiet --now "game@$1"; }
+stop_backend() {
+  systemctl disable --quiet --now "game@$1"
+  systemctl reset-failed "game@$1" 2>/dev/null || true
+}
 
 remove_release() {
   stop_backend "$1"
@@ -77,6 +82,7 @@ publish() {
   done
   cp -rlf "$new/web/." "$new/page"
   [ ! -e "/etc/game/$new.env" ] || mv "/etc/game/$new.env" /etc/game.env
+  systemctl enable --quiet "game@$new"
   rm -f "$new/pending"
   ln -sfn "releases/$new/page" ../page.new
   mv -T ../page.new ../page
