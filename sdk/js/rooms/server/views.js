@@ -1,7 +1,7 @@
 import { diff } from "../shared/patch.js";
 /** @import { Down } from "../shared/protocol.js" */
 
-/** @typedef {{ user: string, name: string, region: string }} User */
+/** @typedef {Pick<import("@trunkline/backend").Session, "user" | "name" | "info">} User */
 /**
  * Computes a user's view, given the previous one. `isPersonal` is false if the view function has not read the user's identity.
  * @typedef {(user: User, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer

@@ -1,9 +1,5 @@
 import type { Down } from "../shared/protocol.js";
-export type User = {
-    user: string;
-    name: string;
-    region: string;
-};
+export type User = Pick<import("@trunkline/backend").Session, "user" | "name" | "info">;
 export type Viewer = (user: User, before: unknown) => {
     view: unknown;
     isPersonal: boolean;
