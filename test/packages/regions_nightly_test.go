@@ -59,6 +59,14 @@ func TestDeployedMatchSurvivesEverything(t *testing.T) {
 	match.move()
 	old.move()
 
+	game.list(withZone, "iad", "fra")
+	game.succeeds("deploy", "Draining backend", "node syd-1 is not listed")
+	w.servers["fra"].run("trunkline backends | grep syd-1 | grep draining")
+	game.list(withZone, "iad", "fra", "syd")
+	game.succeeds("deploy")
+	w.servers["fra"].run("trunkline rebalance")
+	w.requireRegion(match, "syd")
+
 	w.lose("syd")
 	w.awaitRegionOtherThan(match, "syd")
 	match.move()

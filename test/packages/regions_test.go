@@ -30,6 +30,7 @@ func TestDeployGrowsFromOneHostToThree(t *testing.T) {
 func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 	t, game := w.t, w.newGame()
 	game.write("server/words.txt", "word")
+	game.write("server/.env.local", "SECRET=1")
 	game.write("server/main.ts", game.read("server/main.ts")+`import { readFileSync } from "node:fs";
 		console.log(process.env.NODE_ENV, readFileSync("server/words.txt") + "-" + readFileSync(new URL("words.txt", import.meta.url)));`)
 	w.boot("fra")
@@ -38,7 +39,7 @@ func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 	w.publishRecords(game.isRejected("deploy", serverName+" has no A or AAAA record yet", "80/tcp 443/tcp 443/udp"))
 	game.succeeds("deploy", "Play at "+gameURL)
 	first := w.liveRelease()
-	w.servers["fra"].run("journalctl --unit 'game@*' | grep 'production word-word'")
+	w.servers["fra"].run("journalctl --unit 'game@*' | grep 'production word-word'; test ! -e /opt/game/page/../server/.env.local")
 	if public := w.servers["fra"].run(`ss -Hlntu | awk '$5 !~ /^(127\.|\[::1\])/ { sub(/.*:/, "", $5); print $5 "/" $1 }' | sort -u | xargs`); public != "22/tcp 443/tcp 443/udp 80/tcp" {
 		t.Errorf("a single host listens on %s", public)
 	}

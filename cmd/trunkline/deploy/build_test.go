@@ -32,12 +32,3 @@ func TestDigestDependsOnlyOnTheContent(t *testing.T) {
 		t.Errorf("an empty build gives %v", err)
 	}
 }
-
-func TestReleaseSortsLastAlthoughTheClockIsBehind(t *testing.T) {
-	r := newReleases(fleetOf(hostAt("192.0.2.1", "", release{name: "20270101-115959"})), Config{})
-	for hour, want := range map[int]string{11: "20270101-120000", 13: "20270101-130000"} {
-		if got := r.nextName(time.Date(2027, 1, 1, hour, 0, 0, 0, time.UTC)); got != want {
-			t.Errorf("at %d:00, got %s, want %s", hour, got, want)
-		}
-	}
-}

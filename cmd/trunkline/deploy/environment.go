@@ -227,8 +227,7 @@ func drainUnlisted(f *fleet) {
 	var list admin.BackendList
 	_ = f.hosts[0].query(&list, "backends")
 	for _, b := range list.Backends {
-		isListed := f.first(func(h *host) bool { return h.nodeID == b.NodeID || strings.HasSuffix(b.BackendName, "-"+h.nodeID) }) != nil
-		if b.App == appID && !isListed && !b.Draining {
+		if b.App == appID && !f.isListed(b) && !b.Draining {
 			f.say("Draining backend %q, whose host is not listed", b.BackendName)
 			_ = f.hosts[0].call("trunkline", "drain", "--kind", "backend", "--app", appID, b.BackendName)
 		}

@@ -125,6 +125,12 @@ func (f *fleet) withNode(id string) *host {
 	return f.first(func(h *host) bool { return h.nodeID == id })
 }
 
+// isListed reports whether a backend runs on one of the hosts. One that setup.sh's unit has started has no node in its name.
+func (f *fleet) isListed(b admin.Backend) bool {
+	node := strings.TrimPrefix(strings.TrimPrefix(b.BackendName, releaseOf(b.BackendName)), "-")
+	return f.withNode(cmp.Or(node, b.NodeID)) != nil
+}
+
 // deployed returns the hosts that can run a backend already.
 func (f *fleet) deployed() *fleet {
 	return f.where(func(h *host) bool { return h.isMember && h.env != "" })

@@ -94,7 +94,7 @@ func (r *releases) release(b build, wanted map[*host]envFile) error {
 		if err := r.switchTo(r.live); errors.Is(err, errDisconnected) {
 			return err
 		} else if err != nil {
-			r.say("Some rooms need the unfinished release, so it keeps running")
+			r.say("Warning: %v", err)
 		}
 	}
 
@@ -150,7 +150,7 @@ func (r *releases) rollBack() error {
 
 func (r *releases) hasUnfinishedRelease() bool {
 	return r.first(func(h *host) bool {
-		return slices.ContainsFunc(h.releases, func(other release) bool { return other.isPending && other.isRunning })
+		return slices.ContainsFunc(h.releases, func(other release) bool { return other.isPending })
 	}) != nil
 }
 
@@ -183,9 +183,8 @@ func (r *releases) switchTo(name string) error {
 	}); err != nil {
 		return err
 	}
-	if err := r.each(func(h *host) error { return h.call("rm", "-f", rollbackFile) }); err != nil {
-		return err
-	}
+	// An error would invite a second rollback, whereas a file that remains only makes the next one do nothing.
+	_ = r.each(func(h *host) error { return h.call("rm", "-f", rollbackFile) })
 	r.say("Release %s is live", name)
 	return nil
 }
@@ -196,7 +195,8 @@ func (r *releases) handOver(name string, mayRetry bool) (keep []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	if r.force || name == r.live && len(others) == 0 {
+	isInUse := func(b admin.Backend) bool { return !b.Draining || b.Rooms > 0 }
+	if r.force || name == r.live && !slices.ContainsFunc(others, isInUse) {
 		return nil, r.open(own)
 	}
 
@@ -237,12 +237,12 @@ func releaseOf(backendName string) string {
 	return backendName[:min(len(backendName), len(releaseNameLayout))]
 }
 
-// backendsOf returns the app's backends of one release, and its other ones.
+// backendsOf returns the listed hosts' backends of one release, and the app's other backends.
 func (r *releases) backendsOf(name string) (own, others []admin.Backend, err error) {
 	var list admin.BackendList
 	err = r.hosts[0].query(&list, "backends", "--app", appID)
 	for _, b := range list.Backends {
-		if releaseOf(b.BackendName) == name {
+		if releaseOf(b.BackendName) == name && r.isListed(b) {
 			own = append(own, b)
 		} else {
 			others = append(others, b)

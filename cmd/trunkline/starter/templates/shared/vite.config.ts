@@ -7,7 +7,7 @@ const serverFiles: Plugin = {
   name: "server-files",
   apply: (config) => Boolean(config.build?.ssr),
   writeBundle({ dir }) {
-    cpSync("server", dir!, { recursive: true, dereference: true, filter: (path) => !/\.([cm]?[jt]sx?|env)$/.test(path) });
+    cpSync("server", dir!, { recursive: true, dereference: true, filter: (path) => !/[\\/]\.|\.([cm]?[jt]sx?|env)$/.test(path) });
   },
 };
 

@@ -1,0 +1,43 @@
+package deploy
+
+import (
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+func TestReleaseSortsLastAlthoughTheClockIsBehind(t *testing.T) {
+	r := newReleases(fleetOf(hostAt("192.0.2.1", "", release{name: "20270101-115959"})), Config{})
+	for hour, want := range map[int]string{11: "20270101-120000", 13: "20270101-130000"} {
+		if got := r.nextName(time.Date(2027, 1, 1, hour, 0, 0, 0, time.UTC)); got != want {
+			t.Errorf("at %d:00, got %s, want %s", hour, got, want)
+		}
+	}
+}
+
+// Otherwise a rollback after a reboot would go back from the good release, and delete it.
+func TestDeployIsUnfinishedAlthoughItsBackendHasStopped(t *testing.T) {
+	live, stopped := release{name: "20270101-000000", isRunning: true}, release{name: "20270102-000000", isPending: true}
+	if newReleases(fleetOf(hostAt("192.0.2.1", "", live)), Config{}).hasUnfinishedRelease() {
+		t.Error("a published release counts as unfinished")
+	}
+	if !newReleases(fleetOf(hostAt("192.0.2.1", "", live, stopped)), Config{}).hasUnfinishedRelease() {
+		t.Error("a pending release counts as finished")
+	}
+}
+
+func TestBackendIsListedByTheHostThatRunsIt(t *testing.T) {
+	h := hostAt("192.0.2.1", "")
+	h.nodeID = "fra-1"
+	for b, want := range map[admin.Backend]bool{
+		{BackendName: "20270101-000000-fra-1", NodeID: "syd-1"}:    true,
+		{BackendName: "20270101-000000-syd-1", NodeID: "fra-1"}:    false,
+		{BackendName: "20270101-000000-eu-fra-1", NodeID: "syd-1"}: false,
+		{BackendName: "20270101-000000", NodeID: "fra-1"}:          true,
+	} {
+		if fleetOf(h).isListed(b) != want {
+			t.Errorf("%s at %s: want %v", b.BackendName, b.NodeID, want)
+		}
+	}
+}
