@@ -23,7 +23,7 @@ func TestPostFramesReachBothEnds(t *testing.T) {
 			t.Fatalf("the backend has the app %v, or lacks FeaturePosts", p.backend.App())
 		}
 		up := p.backend.Uplink(7, 2)
-		up.Post(9, wire.PostRequest{Target: "top", Batch: make([]byte, wire.MaxPostPayload-4)})
+		up.Post(9, wire.PostRequest{Target: "top", Batch: make([]byte, wire.MaxRegionalPostPayload-4)})
 		up.Release()
 		p.backend.Flush()
 		want := []string{"post {7 2 9} top 33084", "released 7 2"}

@@ -141,7 +141,7 @@
 //	                  is too long for the new value.
 //	40 Post           │ seq u64 │ room u64 │ epoch u64 │ payload
 //	                  With FeaturePosts. B to O, the room sends a PostRequest, and seq identifies the try on this tunnel. O to B,
-//	                  the PostResult of that try. The payload may have up to MaxPostPayload bytes.
+//	                  the PostResult of that try. The payload may have up to MaxRegionalPostPayload bytes.
 //	41 Offer          │ payload
 //	                  With FeatureMore, the sender's MoreFeatures, with the lowest bits first. O sends it directly after its hello,
 //	                  and B as its first frame after Registered. Unknown bits are ignored.

@@ -49,7 +49,7 @@ type Frame struct {
 	Index   uint64 // meaning depends on Type; see the package comment
 	Size    uint32 // total message size in a first fragment; otherwise depends on Type
 	User    []byte // at most MaxUser bytes
-	Payload []byte // at most MaxFragment bytes, or MaxPostPayload; holds the reason in Close, RoomRefuse and GoAway
+	Payload []byte // at most MaxFragment bytes, or MaxRegionalPostPayload; holds the reason in Close, RoomRefuse and GoAway
 }
 
 // AppendFrame appends the encoded frame to dst, and truncates a reason to MaxReason. It allocates only to grow dst. It
@@ -335,7 +335,7 @@ var layouts = [typeEnd]layout{
 
 func (t Type) maxPayload() int {
 	if t == Post {
-		return MaxPostPayload
+		return MaxRegionalPostPayload
 	}
 	return MaxFragment
 }

@@ -13,7 +13,9 @@ const (
 	// MaxPost is the size limit of one post's data.
 	MaxPost = 32 << 10
 	// MaxPostPayload is the size limit of a Post frame's payload. It has space for a post of MaxPost bytes between the longest names.
-	MaxPostPayload = MaxPost + 320
+	MaxPostPayload = MaxPost + 256
+	// MaxRegionalPostPayload replaces MaxPostPayload with MorePostRegions. It also has space for the longest region.
+	MaxRegionalPostPayload = MaxPostPayload + MaxRegion
 	// MaxPostAnswer is the size limit of PostResult.Body.
 	MaxPostAnswer = 4 + 1 + MaxReason
 )
