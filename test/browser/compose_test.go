@@ -112,11 +112,12 @@ func newComposition(t *testing.T, dir string) *composition {
 	harness.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(c.root) })
 	harness.Check(t, os.Mkdir(filepath.Join(c.root, "page"), 0o755))
-	c.run("node", "sh", "deploy/copy-program.sh", filepath.Join(c.root, "trunkline"))
 
 	c.database, err = pgtest.Start(t.Context())
 	harness.Check(t, err)
 	t.Cleanup(c.database.Close)
+
+	c.run("node", "sh", "deploy/copy-program.sh", filepath.Join(c.root, "trunkline"))
 	return c
 }
 
