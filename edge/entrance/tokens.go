@@ -43,7 +43,7 @@ func explainRejectedToken(err error) error {
 	case errors.Is(err, auth.RefusedTime):
 		return TokenError("The token has expired, is not valid yet or lasts too long; get a new token, and check the issuer's clock")
 	case errors.Is(err, auth.RefusedKey), errors.Is(err, auth.RefusedSignature):
-		return TokenError("The token has an unknown key or app ID; log in again, or issue it with both the app's ID and its secret")
+		return TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret and its app ID")
 	case errors.Is(err, auth.RefusedClaims):
 		return TokenError("A claim of the token is missing or too long; check aud, exp, sub (255 bytes), name (256), room (64) and data (1024)")
 	}

@@ -25,8 +25,8 @@ func TestWhatAClientLearnsOfItsRefusedToken(t *testing.T) {
 		reason string
 	}{
 		{auth.RefusedKey, outdated, wire.CodeTryLater, ""},
-		{auth.RefusedKey, nil, wire.CodeBadToken, "unknown key or app ID"},
-		{auth.RefusedSignature, outdated, wire.CodeBadToken, "unknown key or app ID"},
+		{auth.RefusedKey, nil, wire.CodeBadToken, "secret and its app ID"},
+		{auth.RefusedSignature, outdated, wire.CodeBadToken, "unknown key"},
 		{auth.RefusedTime, nil, wire.CodeBadToken, "expired"},
 		{auth.RefusedClaims, nil, wire.CodeBadToken, "missing or too long"},
 		{auth.RefusedMalformed, nil, wire.CodeBadToken, ""},
