@@ -76,11 +76,11 @@ test("a record has the regions of its posts, and drops those that an older SDK h
 
 test("post and checkPosts reject a malformed region", async (t) => {
   const room = await startSender(new World(t)).join();
-  for (const [region, error] of [[7, /must be a string/], [null, /must be a string/], ["r".repeat(65), /got 65/], ["a\nb", /printable/]]) {
+  for (const [region, error] of [[7, /must be a string/], [{}, /must be a string/], ["r".repeat(65), /got 65/], ["a\nb", /printable/]]) {
     assert.throws(() => room.post("b", "a", { region }), error);
     assert.throws(() => room.checkPosts([{ target: "b", data: "a", region }]), error);
   }
-  for (const region of [undefined, "", "São Paulo"]) room.post("b", "a", { region });
+  for (const region of [undefined, null, "", "São Paulo"]) room.post("b", "a", { region });
 });
 
 test("damaged bytes are rejected, or else encode to themselves", () => {
