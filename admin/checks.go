@@ -12,6 +12,8 @@ type BackendAbilities struct {
 	Saves  bool   `json:"saves"`           // whether the backend's rooms move with their state
 	Checks bool   `json:"checks"`          // whether its SDK answers a CheckRequest
 	Store  string `json:"store,omitempty"` // the ID of its store, if it has one
+	// DryRuns reports whether the backend and its node support CheckRequest.DryRun and CheckRequest.Failures.
+	DryRuns bool `json:"dryRuns,omitempty"`
 }
 
 // CheckRequest asks a backend to test that it can load or save a room. It is the body of POST /v1/backends/{backend}/check.
@@ -22,6 +24,14 @@ type CheckRequest struct {
 	// ID is a number that the caller chooses for the check. After the outcome CheckPending, a repeat of the request with the same ID
 	// waits for the same check.
 	ID uint64 `json:"id,omitempty"`
+
+	// DryRun also runs the dry-run handler on the copy of Room, and lists the copy's failures. It never saves the room. A backend that
+	// has the room runs a copy only if the room's kind has that handler, and otherwise responds with CheckRunning.
+	DryRun bool `json:"dryRun,omitempty"`
+	// Failures lists what has recently failed in the backend's rooms, including rooms that have since left. Pass the result's Next as
+	// After to continue, until a result has no failures.
+	Failures bool   `json:"failures,omitempty"`
+	After    uint64 `json:"after,omitempty"`
 }
 
 // CheckResult is a backend's answer to a CheckRequest: how the check has ended, with the room's name and any handler that has failed,
@@ -31,6 +41,18 @@ type CheckResult struct {
 	FailedHandler string   `json:"failedHandler,omitempty"` // like Assignment.FailedHandler
 	Name          string   `json:"name,omitempty"`          // of the room, if the backend knows it
 	Rooms         []string `json:"rooms,omitempty"`         // the IDs of the listed rooms
+
+	Failures []FunctionFailure `json:"failures,omitempty"` // for CheckRequest.DryRun and CheckRequest.Failures, oldest first
+	Next     uint64            `json:"next,omitempty"`     // for CheckRequest.After
+}
+
+// FunctionFailure reports that one function of a room has failed at least once.
+type FunctionFailure struct {
+	Room      string `json:"room"`
+	Name      string `json:"name,omitempty"`
+	Handler   string `json:"handler"`            // like Assignment.FailedHandler
+	Function  string `json:"function,omitempty"` // like RoomActivity.LastFunction
+	AgeMillis int64  `json:"ageMillis"`          // since the last such failure
 }
 
 // These are the values of CheckResult.Outcome, which says how a backend's test of loading or saving a room has ended.
