@@ -181,6 +181,8 @@ type Backend struct {
 	Draining    bool    `json:"draining"`
 	Rooms       int     `json:"rooms"`
 	Sessions    int     `json:"sessions"` // summed over all nodes
+	// Standby means that the backend is draining, but receives the rooms that no other backend can serve.
+	Standby bool `json:"standby,omitempty"`
 	// GraceMillis is how long the backend keeps its rooms after its tunnel breaks. It is 0 if unknown.
 	GraceMillis float64 `json:"graceMillis,omitempty"`
 	// Health is "degraded" while the backend wants no new rooms, and "failed" while it also gives up its rooms.

@@ -51,6 +51,7 @@ type Leader struct {
 	serversLock *semaphore.Weighted  // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
+	standby       standbyTimer
 	uncommitted   uncommitted
 	writesStarted atomic.Uint64 // counts the writes, so that announceCommit can tell whether another has started
 	stats         metrics.Leader
@@ -100,6 +101,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	tasks.Go(func() { l.renewals.run(ctx) })
 	tasks.Go(func() { cutWatch{l}.run(ctx) })
 	tasks.Go(func() { l.steering.run(ctx) })
+	tasks.Go(func() { l.standby.run(ctx, l.table, l.cfg.Now) })
 	tasks.Go(func() { l.finishProfileLoop(ctx, term) })
 	tasks.Go(func() {
 		l.runPeriodically(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters)

@@ -38,7 +38,7 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	region, home := l.table.Destination(p.App, p.Room, placement.Ask{AskerRegion: p.Region, NamedHome: p.Home, Asker: p.Asker})
 	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{
 		Region: region, Fallback: p.Region, Distances: l.loads.Distances(), Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs,
-		RefusedBy: p.RefusedBy,
+		RefusedBy: p.RefusedBy, LastResort: l.standby.allows(p.App, b.candidates[p.App], l.cfg.Now()),
 	})
 
 	switch {

@@ -29,14 +29,30 @@ func (u *uncommitted) add(proposals []*proposal, decisions []response) (remove f
 			changes[id] = changes[id].plus(backendChange{rooms: 1}, 1)
 		}
 		for _, cmd := range p.decoded {
-			if drain, ok := cmd.(*placement.Drain); ok && drain.Draining {
-				changes[drain.Backend] = changes[drain.Backend].plus(backendChange{drains: 1}, 1)
+			for _, id := range drainedBy(cmd) {
+				changes[id] = changes[id].plus(backendChange{drains: 1}, 1)
 			}
 		}
 	}
 
 	u.merge(changes, 1)
 	return func() { u.merge(changes, -1) }
+}
+
+func drainedBy(cmd placement.Command) (ids []wire.BackendID) {
+	switch cmd := cmd.(type) {
+	case *placement.Drain:
+		if cmd.Draining {
+			ids = append(ids, cmd.Backend)
+		}
+	case *placement.SetRoles:
+		for _, r := range cmd.Roles {
+			if r.Role != placement.RoleOpen {
+				ids = append(ids, r.Backend)
+			}
+		}
+	}
+	return ids
 }
 
 func (c backendChange) plus(other backendChange, sign int) backendChange {

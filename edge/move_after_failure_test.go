@@ -26,6 +26,9 @@ func (m *moveFixture) HealthyTarget(_ room.Key, except []wire.BackendID) wire.Ba
 	return 0
 }
 
+// StandbyTarget implements owner.Targets.
+func (m *moveFixture) StandbyTarget(room.Key, []wire.BackendID) wire.BackendID { return 0 }
+
 // HandOver implements owner.Targets.
 func (m *moveFixture) HandOver(_ context.Context, h owner.Handover) error {
 	return m.nodes[slices.Index(m.ids[:], h.To)].r.owner.AcceptHandover(h)

@@ -22,6 +22,7 @@ type Candidate struct {
 	Pending      int    // rooms assigned but not yet committed
 	ReportedLoad uint32 // self-reported load in thousandths of the capacity, or 0
 	Draining     bool
+	Standby      bool // implies Draining
 }
 
 // utilization returns how full the backend is, in thousandths of its capacity. It uses the reported load or the room count,
@@ -66,19 +67,20 @@ type Inputs struct {
 	Taint      string           // name of a backend that is chosen only as a last resort
 	Avoid      wire.BackendID   // backend to use only if all other candidates are tainted
 	RefusedBy  []wire.BackendID // backends that have refused the room
+	LastResort bool             // a standby backend may be chosen if no open one has the room's version and store
 	Random     uint64           // random number that selects the two candidates to compare
 }
 
 // Choose selects a backend for a room. Equal inputs yield the same choice.
 //
 // Choose excludes backends that are draining or lack Version or the room's store, and returns ErrNoBackend if no candidate remains.
-// It then filters by the rest of Needs, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
+// It then filters by the rest of Needs, standby, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
 // would exclude all candidates. It also returns ErrNoBackend if all that remain after the filters for health and capacity are in
 // RefusedBy. Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool {
 		hasVersion := in.Version == "" || c.Version == in.Version
-		return !c.Draining && hasVersion && in.Needs.AllowsStore(c.Store)
+		return (!c.Draining || c.Standby && in.LastResort) && hasVersion && in.Needs.AllowsStore(c.Store)
 	})
 	if len(left) == 0 {
 		return 0, ErrNoBackend
@@ -91,6 +93,7 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	if in.Needs.Required {
 		left = filterOrAll(left, hasLastVersion)
 	}
+	left = filterOrAll(left, func(c *Candidate) bool { return !c.Standby })
 	if in.Needs.AppStore != 0 {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.AppStore })
 	}
@@ -218,7 +221,7 @@ func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
 		backend := c.backends.get(slot)
 		dst = append(dst, Candidate{
 			ID: backend.ID, BackendName: backend.BackendName, Region: FoldRegion(backend.Region), Capacity: backend.Capacity,
-			Rows: c.rowCounts[slot], Draining: backend.Draining, Version: backend.Version, Store: backend.Store,
+			Rows: c.rowCounts[slot], Draining: backend.Draining, Standby: backend.Standby, Version: backend.Version, Store: backend.Store,
 		})
 	}
 	return dst

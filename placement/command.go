@@ -63,6 +63,9 @@ const (
 	KindCancelReminder Kind = 114
 	KindReportFailure  Kind = 42
 
+	KindSetRoles      Kind = 27
+	KindExpectStandby Kind = 28
+
 	KindCreateWithHome Kind = 43
 	KindSetHome        Kind = 44
 	KindAbandon        Kind = 45

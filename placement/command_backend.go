@@ -77,6 +77,8 @@ func (g *Register) attach(c *tableState, index uint64, version string, attempt w
 		ID: wire.BackendID(index), App: g.App, BackendName: g.BackendName, Native: g.Native, Incarnation: g.Incarnation,
 		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: max(1, attempt), Login: g.Login, Version: version,
 	}
+	backend.Standby = slices.Contains(e.standbyNames, g.BackendName)
+	backend.Draining = backend.Standby
 	e.live = append(e.live, c.addBackend(backend))
 	c.reportRow(BackendAdded, storedRow{backend: e.live[len(e.live)-1]})
 	c.recordChange(Change{Kind: BackendChanged, App: g.App, Backend: backend.ID})
@@ -187,14 +189,11 @@ func (d *Drain) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: NoBackend}
 	}
 
-	backend := *c.backends.get(slot)
-	begins := d.Draining && !backend.Draining
-	backend.Draining = d.Draining
-	c.backends.set(slot, &backend)
-	if begins {
-		c.reportRow(BackendDraining, storedRow{backend: slot})
+	role := RoleOpen
+	if d.Draining {
+		role = RoleDrained
 	}
-	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})
+	c.setRole(slot, role)
 	return Result{Outcome: Done}
 }
 

@@ -244,6 +244,9 @@ type appData struct {
 	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo
 
 	homes map[wire.RoomID]homeRecord
+
+	rollout      uint64   // see SetRoles
+	standbyNames []string // see ExpectStandby; never changed in place
 }
 
 func (e *appEntry) isUnused() bool {

@@ -87,6 +87,8 @@ func sampleCommands() []Command {
 		&HoldReminder{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Rest{ReleaseAttached{Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, 7}, 1_700_000_000_000, 24},
 		&RestWithRetry{Rest{ReleaseAttached{Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, 7}, 1_700_000_000_000, 24}, 1_600_000_000_000},
+		&SetRoles{App: app, Rollout: 26, TakeOver: true, Roles: []BackendRole{{6, RoleStandby}, {11, RoleDrained}}},
+		&ExpectStandby{App: app, Names: []string{"blue", "green"}},
 	}
 }
 

@@ -17,7 +17,8 @@ import (
 //	   compression of apps
 //	5: the homes of rooms, creates with one commit, and the address of a creator
 //	6: the time of a retry in a reminder, the shorter leases of MultiRegion, and the origins that may frame a route's rooms
-const MaxLevel = 6
+//	7: standby backends, and the rollout of each app
+const MaxLevel = 7
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
 const ResumeLevel = 2

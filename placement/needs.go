@@ -58,14 +58,14 @@ func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 	return needs
 }
 
-// HasVersion reports whether an app has a live backend with the given version that is not draining, and so takes new rooms.
+// HasVersion reports whether an app has a live backend with the given version that can take rooms, if only as a last resort.
 func (t *Table) HasVersion(app wire.AppID, version string) bool {
 	c, done := t.readLock()
 	defer done()
 	e := c.appIndex.find(app)
 	return e != nil && slices.ContainsFunc(e.live, func(slot uint32) bool {
 		backend := c.backends.get(slot)
-		return backend.Version == version && !backend.Draining
+		return backend.Version == version && (!backend.Draining || backend.Standby)
 	})
 }
 

@@ -245,6 +245,9 @@ func (a *snapshotApp) layout(c *codec, level uint16) {
 	if level >= HTTPSettingsLevel {
 		c.u64(&a.settings.MaxBody).bool(&a.settings.Compression)
 	}
+	if level >= StandbyLevel {
+		c.u64(&a.rollout).backendNames(&a.standbyNames)
+	}
 }
 
 func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
@@ -281,6 +284,9 @@ func (b *Backend) layout(c *codec, app *uint32, level uint16) {
 	}
 	if level >= MemosLevel {
 		c.store(&b.Store)
+	}
+	if level >= StandbyLevel {
+		c.bool(&b.Standby)
 	}
 }
 

@@ -312,6 +312,8 @@ var commandsByKind = map[Kind]func() Command{
 	KindDeleteRecords:     func() Command { return new(DeleteRecords) },
 	KindTakeLock:          func() Command { return new(TakeLock) },
 	KindDropLock:          func() Command { return new(DropLock) },
+	KindSetRoles:          func() Command { return new(SetRoles) },
+	KindExpectStandby:     func() Command { return new(ExpectStandby) },
 	KindPutBan:            func() Command { return new(PutBan) },
 	KindRemoveBan:         func() Command { return new(RemoveBan) },
 	KindExpireBans:        func() Command { return new(ExpireBans) },

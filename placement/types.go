@@ -43,6 +43,7 @@ type Backend struct {
 	Node        wire.LeaseID
 	Gen         wire.Gen // starts at 1 and increases each time the backend reattaches
 	Draining    bool     // the backend gets no new rooms
+	Standby     bool     // the backend is draining, but gets the rooms that no other can serve
 	Gone        bool     // the backend has ended, so its rooms can move
 	Rows        int      // number of assigned rooms
 	Login       json.RawMessage

@@ -47,6 +47,8 @@ func tunnelState(b admin.Backend) string {
 		return b.Health
 	case b.OtherStore:
 		return "other-store"
+	case b.Standby:
+		return "standby"
 	case b.Draining:
 		return "draining"
 	case b.Connected:

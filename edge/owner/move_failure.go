@@ -45,6 +45,8 @@ var (
 type Targets interface {
 	// HealthyTarget returns another backend that may take the room, or 0. It must not block.
 	HealthyTarget(key room.Key, except []wire.BackendID) wire.BackendID
+	// StandbyTarget is like HealthyTarget, but returns only a standby backend.
+	StandbyTarget(key room.Key, except []wire.BackendID) wire.BackendID
 	// HandOver calls Owner.AcceptHandover on the owner node of the target.
 	HandOver(context.Context, Handover) error
 }
@@ -313,12 +315,18 @@ func (mv *mover) findHealthyTarget(ctx context.Context, f *failureMove) (wire.Ba
 }
 
 // nextTarget records that a room has failed on a backend, and returns a healthy one that it has not tried, or 0 if its tries are used up.
+// Standby backends come last, and have tries of their own, so that a room reaches them however many backends are open.
 func (mv *mover) nextTarget(key room.Key, failed wire.BackendID) wire.BackendID {
 	tried, ok := mv.tried.add(key, failed)
-	if !ok || len(tried) >= maxTriedBackends {
+	if !ok || len(tried) >= 2*maxTriedBackends {
 		return 0
 	}
-	return mv.deps.Targets.HealthyTarget(key, tried)
+	if len(tried) < maxTriedBackends {
+		if target := mv.deps.Targets.HealthyTarget(key, tried); target != 0 {
+			return target
+		}
+	}
+	return mv.deps.Targets.StandbyTarget(key, tried)
 }
 
 func (mv *mover) logMoveAfterFailure(h *HostedRoom, fault string, err error) {

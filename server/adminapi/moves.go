@@ -165,7 +165,7 @@ func (h *roomHandler) drainBackend(r *http.Request) (any, error) {
 	}
 
 	if !req.DryRun {
-		backend.Draining = !req.Cancel
+		backend.Draining, backend.Standby = !req.Cancel, false
 		err = h.cluster.SetDraining(r.Context(), backend.ID, backend.Draining)
 	}
 	return h.describeBackend(backend), apiError(err)

@@ -124,7 +124,7 @@ func (q *queue) refreshAll() {
 }
 
 func (q *queue) findBackend() {
-	q.hasBackend = slices.ContainsFunc(q.waker.cfg.Table.Candidates(q.app, nil), func(c placement.Candidate) bool { return !c.Draining })
+	q.hasBackend = slices.ContainsFunc(q.waker.cfg.Table.Candidates(q.app, nil), placement.Candidate.IsUsable)
 }
 
 // backendsChanged runs after the app's backends have changed. It looks up whether one takes new rooms, and asks for a round, which makes

@@ -1,6 +1,7 @@
 package moves
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -88,7 +89,7 @@ func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
 	}
 
 	hasTarget := slices.ContainsFunc(b.cluster.Loads.Candidates(b.app), func(c placement.Candidate) bool {
-		return !c.Draining && c.ReportedLoad < wire.LoadDegraded
+		return c.IsUsable() && c.ReportedLoad < wire.LoadDegraded
 	})
 	if !hasTarget || b.cluster.Table().Level() < placement.TransferLevel {
 		return nil, errNoTarget
@@ -125,7 +126,8 @@ func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
 }
 
 func (b failedBackend) target(id wire.RoomID, except []wire.BackendID) wire.BackendID {
-	return b.targets.HealthyTarget(b.key(id), slices.Concat(except, b.barred(id)))
+	except = slices.Concat(except, b.barred(id))
+	return cmp.Or(b.targets.HealthyTarget(b.key(id), except), b.targets.StandbyTarget(b.key(id), except))
 }
 
 // barred returns the backends from which a room was recently evacuated, and to which it must not return yet. It returns none if the

@@ -37,7 +37,7 @@ import (
 // steps of a move, evacuates this node's failed backends, and returns rooms to their homes. It is safe for concurrent use.
 type Dispatcher struct {
 	ownerCalls // provides Move, HandOver and AwaitArrival
-	targets    // provides ChooseTarget, HealthyTarget and HomeTargets
+	targets    // provides ChooseTarget, HealthyTarget, StandbyTarget and HomeTargets
 
 	cluster *cluster.Node // constant, like log
 	log     *slog.Logger  // never nil

@@ -19,8 +19,12 @@ type targets struct{ cluster *cluster.Node }
 // ChooseTarget chooses the next backend for the room with the given row, other than from and those in except. It prefers the room's home,
 // and then the region nearest to it, and keeps to a required version. It returns an error if no such backend can take rooms.
 func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
+	return t.choose(from, id, row, false, except)
+}
+
+func (t targets) choose(from placement.Backend, id wire.RoomID, row placement.Row, lastResort bool, except []wire.BackendID) (placement.Backend, error) {
 	home := t.cluster.Table().Home(from.App, id)
-	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: t.cluster.Loads.Distances(), Taint: row.Taint}
+	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: t.cluster.Loads.Distances(), Taint: row.Taint, LastResort: lastResort}
 	in.Needs.AppStore = from.Store // only a preference, because --discard-state allows any store
 	if row.VersionRequired {
 		in.Version = row.Version
@@ -61,6 +65,22 @@ func (t targets) HealthyTarget(key room.Key, except []wire.BackendID) wire.Backe
 	if err != nil {
 		to, _ = t.ChooseTarget(from, key.ID, row, unfit...)
 	}
+	return to.ID
+}
+
+// StandbyTarget is like HealthyTarget, but returns only a standby backend. Use it for a room that the open backends cannot serve.
+func (t targets) StandbyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
+	table := t.cluster.Table()
+	row, _ := table.Lookup(key.App, key.ID)
+	from, _ := table.Backend(row.Backend)
+
+	unfit := slices.Clone(except)
+	for _, b := range table.Backends(key.App) {
+		if !b.Standby || !b.Native || t.load(b.ID) >= wire.LoadDegraded {
+			unfit = append(unfit, b.ID)
+		}
+	}
+	to, _ := t.choose(from, key.ID, row, true, unfit)
 	return to.ID
 }
 
