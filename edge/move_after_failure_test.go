@@ -150,6 +150,58 @@ func TestRoomThatCannotBeCommittedTriesEachBackendOnce(t *testing.T) {
 	})
 }
 
+func TestRoomReturnsToABackendThatMayHaveRecovered(t *testing.T) {
+	failures := map[string]func(m *moveFixture, backend int){
+		"load": func(m *moveFixture, backend int) { m.refuse(backend, wire.CodeInternal) },
+		"commit": func(m *moveFixture, backend int) {
+			epoch := m.row().Epoch
+			m.nodes[backend].fromBackend(m.backends[backend], func(s tunnel.Sink) { s.SaveFailed(7, epoch) })
+			synctest.Wait()
+		},
+	}
+	for name, fail := range failures {
+		t.Run(name, func(t *testing.T) {
+			withTargets(t, func(t *testing.T, m *moveFixture) {
+				ann := m.join(plainJoin, "ann")
+				for backend := range 4 {
+					fail(m, backend%2)
+					m.expectRoomOn(1 - backend%2)
+					expectConnected(t, ann)
+					time.Sleep(11 * time.Second)
+				}
+			})
+		})
+	}
+}
+
+// standbyTargets has many open backends, which no node accepts, and the fixture's second backend on standby.
+type standbyTargets struct{ *moveFixture }
+
+func (standbyTargets) HealthyTarget(_ room.Key, except []wire.BackendID) wire.BackendID {
+	return wire.BackendID(1000 + len(except))
+}
+
+func (s standbyTargets) StandbyTarget(key room.Key, except []wire.BackendID) wire.BackendID {
+	return s.moveFixture.HealthyTarget(key, except)
+}
+
+func (s standbyTargets) HandOver(ctx context.Context, h owner.Handover) error {
+	if h.To >= 1000 {
+		return owner.ErrTargetSilent
+	}
+	return s.moveFixture.HandOver(ctx, h)
+}
+
+func TestRoomReachesAStandbyBackendHoweverManyAreOpen(t *testing.T) {
+	withTargets(t, func(t *testing.T, m *moveFixture) {
+		m.nodes[0].r.owner.Targets = standbyTargets{m}
+		ann := m.join(plainJoin, "ann")
+		m.refuse(0, wire.CodeInternal)
+		m.expectRoomOn(1)
+		expectConnected(t, ann)
+	})
+}
+
 func (m *moveFixture) move(q owner.MoveRequest, handOver func(context.Context, owner.Handover) error) <-chan error {
 	result := make(chan error, 1)
 	q.Key, q.Epoch, q.To = room7, m.row().Epoch, m.ids[1]

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,6 +80,9 @@ func (mv *mover) AcceptHandover(q Handover) error {
 		return fmt.Errorf("backend %d has another store, so %w", q.To, ErrOtherStore)
 	}
 
+	if len(q.Tried) > 0 && !q.Probe && slices.Contains(mv.tried.of(q.Key), q.To) { // the source has given this backend a new try
+		mv.tried.forget(q.Key)
+	}
 	_, remembered := mv.tried.add(q.Key, q.Tried...)
 	if !remembered { // without that record, the room could move between backends forever
 		return errTooManyTried

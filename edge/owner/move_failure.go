@@ -24,10 +24,6 @@ import (
 //   - A new backend refuses the room in a rollout. The room returns to its former backend (move_trial.go).
 
 const (
-	// maxTriedBackends limits the backends that one room tries within triedTTL, including the one on which it has failed first.
-	maxTriedBackends = 4
-	triedTTL         = time.Minute
-	maxTriedRooms    = 100_000
 	// versionWait delays the choice of a backend with another version, so that a client's version requirement can reach the row first.
 	versionWait = 500 * time.Millisecond
 	// failureMoveTimeout limits a whole move after a failure. It exceeds the sum of the timeouts for all tries.
@@ -105,7 +101,17 @@ func (mv *mover) commitsFailed(t *Tunnel, id wire.RoomID, epoch wire.Epoch) {
 // it. A loaded room loses what it has not committed, so it leaves only for a backend whose store has just answered. unproven means that no
 // backend has ever loaded the room.
 func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
-	f := mv.beginMoveToHealthy(h, "a backend cannot load or save a room", unproven)
+	const fault = "a backend cannot load or save a room"
+	key := h.room.Key
+
+	// A room that has run here since it failed elsewhere may go back, if nothing else is left. One that loads nowhere does not circle.
+	hasRun := isLoaded || !slices.Contains(mv.tried.of(key), h.backend.id)
+	mayGoBack := hasRun && mv.tried.isStale(key)
+	f := mv.beginMoveToHealthy(h, fault, unproven)
+	if f == nil && mayGoBack {
+		mv.tried.forget(key)
+		f = mv.beginMoveToHealthy(h, fault, unproven)
+	}
 	if f == nil {
 		return
 	}
@@ -341,44 +347,6 @@ func (mv *mover) logMoveAfterFailure(h *HostedRoom, fault string, err error) {
 	} else {
 		log.Warn(fault + ", so the room has moved; see the backend's log")
 	}
-}
-
-// triedBackends remembers the backends on which each room has failed. It is safe for concurrent use.
-type triedBackends struct {
-	mu    sync.Mutex                               // makes a change of rooms atomic
-	rooms env.Expiring[room.Key, []wire.BackendID] // each list is sorted, has no duplicate, and is never changed in place
-}
-
-func newTriedBackends(e *env.Env) *triedBackends {
-	s := new(triedBackends)
-	s.rooms.Limit = maxTriedRooms
-	s.rooms.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
-	return s
-}
-
-// add adds backends to the list that a room has tried, and returns the whole list. ok is false if the node has no space for the list. Its
-// expiry restarts only when it grows, so a room that keeps failing tries all backends again after triedTTL.
-func (s *triedBackends) add(key room.Key, backends ...wire.BackendID) (all []wire.BackendID, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	known := s.of(key)
-	all = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, backends))))
-	if len(all) == len(known) {
-		return all, true
-	}
-	s.rooms.Take(key)
-	return all, s.rooms.Add(key, all, triedTTL)
-}
-
-func (s *triedBackends) of(key room.Key) []wire.BackendID {
-	tried, _ := s.rooms.Get(key)
-	return tried
-}
-
-func (s *triedBackends) sweep() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.rooms.Sweep()
 }
 
 // failureGap returns how long a room's count of consecutive failures is kept after a failure of the handler: 10 seconds to a minute. It is

@@ -14,7 +14,7 @@ import (
 func TestOnlyANewBackendRenewsTheTriedOnes(t *testing.T) {
 	for second, want := range map[wire.BackendID][]wire.BackendID{1: {1, 2}, 2: nil} {
 		synctest.Test(t, func(t *testing.T) {
-			s := triedBackends{rooms: env.Expiring[room.Key, []wire.BackendID]{Limit: 1}}
+			s := triedBackends{rooms: env.Expiring[room.Key, triedList]{Limit: 1}}
 			key := room.Key{ID: 7}
 			s.add(key, 2)
 			time.Sleep(triedTTL * 3 / 4)
