@@ -21,6 +21,8 @@ type rolloutCommand struct {
 	Timeout   server.Duration `help:"Maximum time that a room may take to load and save." placeholder:"TIME" default:"2m" zero:"invalid"`
 	Tolerate  int             `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
 	Rate      int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
+	Copies    string          `help:"Rooms whose copies are dry-run: all, or only stored rooms that are not running." enum:"all,stored" default:"all" placeholder:"all|stored"`
+	Prepare   bool            `help:"No rollout yet: keep the named backends on standby whenever they connect, until a rollout opens them."`
 	Backends  []string        `arg:"" optional:"" name:"backend" help:"IDs or names of the new backends. The app's other backends are the old ones."`
 }
 
@@ -28,6 +30,8 @@ func (c *rolloutCommand) check() error {
 	switch {
 	case (len(c.Backends) == 0) == (c.ToVersion == ""):
 		return usageErrorf("name the new backends, or else select them with --to-version")
+	case c.Prepare && c.ToVersion != "":
+		return usageErrorf("--prepare needs the names of the new backends")
 	case c.Watch <= 0 || c.Timeout <= 0:
 		return usageErrorf("--watch and --timeout must be positive, such as 10s")
 	case c.Tolerate < 0:
@@ -42,6 +46,9 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 	if err := c.check(); err != nil {
 		return err
 	}
+	if c.Prepare {
+		return c.prepare(ctx, w, client, app)
+	}
 
 	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
@@ -49,7 +56,7 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 	var mu sync.Mutex
 	report, err := rollout.Run(ctx, client, rollout.Config{
 		App: app, Backends: c.Backends, Version: c.ToVersion, Rate: c.Rate, Tolerate: c.Tolerate,
-		Watch: time.Duration(c.Watch), Timeout: time.Duration(c.Timeout),
+		Watch: time.Duration(c.Watch), Timeout: time.Duration(c.Timeout), SkipRunningCopies: c.Copies == "stored",
 		Progress: func(line string) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -66,6 +73,17 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 	return nil
 }
 
+func (c *rolloutCommand) prepare(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := client.ExpectStandby(ctx, app, c.Backends); err != nil {
+		return fmt.Errorf("prepare the rollout: %w", err)
+	}
+	return c.print(w, admin.StandbyNames{Names: c.Backends}, func(t io.Writer) {
+		for _, name := range c.Backends {
+			writeRow(t, fmt.Sprintf("backend %q is on standby whenever it connects", name))
+		}
+	})
+}
+
 func writeRollout(t io.Writer, report rollout.Report, hasSucceeded bool) {
 	for _, room := range report.Left {
 		writeRow(t, room)
@@ -74,7 +92,7 @@ func writeRollout(t io.Writer, report rollout.Report, hasSucceeded bool) {
 		writeRow(t, fmt.Sprintf("backend %q is drained, and may stop", name))
 	}
 	for _, name := range report.Needed {
-		writeRow(t, fmt.Sprintf("backend %q is still needed for the rooms that it has saved, and is drained", name))
+		writeRow(t, fmt.Sprintf("backend %q is still needed for the rooms that it has saved, and gets no others", name))
 	}
 
 	if !hasSucceeded {

@@ -17,44 +17,96 @@ import (
 // stuckTime is how long a rollback keeps trying while the number of rooms on the new backends does not fall. It then gives up.
 const stuckTime = 30 * time.Second
 
-// bringBack rolls back: it reopens the old backends, drains the new ones, and moves their rooms back until none remains. It gives up if no
-// old backend can take the remaining rooms, or if their number has not fallen for stuckTime. It then returns those rooms and an error.
-func (r *rollout) bringBack(ctx context.Context) (left []LeftRoom, err error) {
-	left = []LeftRoom{}
+// undo rolls back after the failure cause, completes the report, and returns the rollout's error.
+func (r *rollout) undo(ctx context.Context, cause error, report *Report) error {
+	if errors.Is(cause, errSuperseded) {
+		return NotUndoneError{fmt.Errorf("%w. Stop no backend until that one has finished", cause)}
+	}
+	if len(r.fleet.old) == 0 {
+		return NotUndoneError{fmt.Errorf("%w. The app had no other backend, so the new ones still take rooms", cause)}
+	}
+
+	r.Progress(fmt.Sprintf("%v; bringing the rooms back", cause))
+	rejected, stuck, err := r.bringBack(ctx)
+	report.Left = append(append([]LeftRoom{}, rejected...), stuck...)
+
+	var loadErr error
+	if len(rejected) > 0 {
+		loadErr = cannotLoad(rejected[0].Room, rejected[0].Name)
+	} else {
+		loadErr = r.checkReturnedRooms(ctx)
+	}
+	if loadErr != nil && !errors.Is(err, errSuperseded) {
+		report.Needed = namesOf(r.fleet.new)
+		err = fmt.Errorf("%w. Keep the new backends running for such rooms, and roll out a fix", loadErr)
+	}
+	if err == nil {
+		err = r.roles.set(ctx, r.lastRoles(report.Failure))
+	}
+	if err != nil {
+		return NotUndoneError{fmt.Errorf("%w. The way back has failed too: %w", cause, err)}
+	}
+	report.Undone = namesOf(r.fleet.new)
+	return fmt.Errorf("%w. The old backends serve all rooms, and the new ones are drained", cause)
+}
+
+// lastRoles leaves the new backends on standby after a complete rollback, unless a dry run has shown that they may damage stored rooms.
+func (r *rollout) lastRoles(failure *Failure) roleChange {
+	if failure != nil && failure.DryRun {
+		return roleChange{drained: r.fleet.new}
+	}
+	return roleChange{}
+}
+
+// bringBack reopens the old backends, puts the new ones on standby, and moves their rooms back. A room that the old backends reject returns
+// to a new one, and is listed in rejected. If no old backend can take the other rooms, or if their number has not fallen for stuckTime,
+// bringBack lists them in stuck and returns an error.
+func (r *rollout) bringBack(ctx context.Context) (rejected, stuck []LeftRoom, err error) {
+	sentAt := map[string]uint64{} // the epoch in which each room was first sent back
 	for fewest, deadline := 0, (time.Time{}); ; chans.Sleep(ctx, retryPause) {
 		targets, err := r.reopenOldBackends(ctx)
 		if err != nil {
-			return left, err
+			return rejected, stuck, err
+		}
+		all, err := r.cluster.rooms(ctx)
+		if err != nil {
+			return rejected, stuck, err
 		}
 
-		rooms, err := r.cluster.rooms(ctx)
-		if err != nil {
-			return left, err
+		var rooms []admin.Room
+		rejected = nil
+		for _, room := range all {
+			switch epoch, wasSent := sentAt[room.Room]; {
+			case !r.fleet.isNew(room.Backend, room.BackendName):
+			case wasSent && room.Epoch > epoch:
+				rejected = append(rejected, leftRoom(room, "the old backends reject it"))
+			default:
+				sentAt[room.Room] = room.Epoch
+				rooms = append(rooms, room)
+			}
 		}
-		rooms = slices.DeleteFunc(rooms, func(room admin.Room) bool { return !r.fleet.isNew(room.Backend, room.BackendName) })
 		if len(rooms) == 0 {
-			return []LeftRoom{}, nil
+			return rejected, nil, nil
 		}
 
 		if deadline.IsZero() || len(rooms) < fewest {
 			fewest = len(rooms)
 			deadline = time.Now().Add(stuckTime)
 		}
-
-		// Record the rooms that have run on a new backend, so that checkReturnedRooms can test whether the old backends still load them.
-		for _, room := range rooms {
-			r.trials.noteVisitor(room.Room)
-		}
-		left = r.moveBack(ctx, rooms, targets)
+		stuck = r.moveBack(ctx, rooms, targets)
 		mayHelp := slices.ContainsFunc(rooms, func(room admin.Room) bool { return len(withVersionFor(room, targets)) > 0 })
-		if len(left) > 0 && (!mayHelp || time.Now().After(deadline)) {
-			return left, fmt.Errorf("%v. The new backends are drained, and stopping them frees their rooms (%d)", left[0], len(left))
+		if len(stuck) > 0 && (!mayHelp || time.Now().After(deadline)) {
+			return rejected, stuck, fmt.Errorf("%v. The new backends are drained, and stopping them frees their rooms (%d)", stuck[0], len(stuck))
 		}
 	}
 }
 
-// reopenOldBackends cancels the drain of the old backends of fleet.serving that are still alive, and returns them. It drains the new
-// backends, including any that has restarted. If no such old backend is left, it undrains the new ones instead, and returns an error.
+func leftRoom(room admin.Room, reason string) LeftRoom {
+	return LeftRoom{Room: room.Room, Name: room.Name, BackendName: room.BackendName, Reason: reason}
+}
+
+// reopenOldBackends opens the old backends of fleet.serving that are still alive, and returns them. It puts the new backends on standby,
+// including any that has restarted. If no such old backend is left, it opens the new ones instead, and returns an error.
 func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error) {
 	live, err := r.cluster.backends(ctx)
 	if err != nil {
@@ -64,21 +116,17 @@ func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error
 	serving := r.fleet.serving()
 	targets := slices.DeleteFunc(r.fleet.oldAmong(live), func(b admin.Backend) bool { return !hasName(serving, b.BackendName) })
 	if len(targets) == 0 {
-		err := r.cluster.setDraining(ctx, r.fleet.newAmong(live), false)
+		err := r.roles.set(ctx, roleChange{open: r.fleet.newAmong(live)})
 		return nil, cmp.Or(err, errors.New("no old backend is left, so the new ones take all rooms"))
 	}
 
 	closed := slices.DeleteFunc(slices.Clone(targets), func(b admin.Backend) bool { return !b.Draining })
-	if err := r.cluster.setDraining(ctx, closed, false); err != nil {
-		return nil, err
-	}
-	open := slices.DeleteFunc(r.fleet.newAmong(live), func(b admin.Backend) bool { return b.Draining })
-	return targets, r.cluster.setDraining(ctx, open, true)
+	return targets, r.roles.set(ctx, roleChange{open: closed, standby: onlyOpen(r.fleet.newAmong(live))})
 }
 
 // moveBack tries once to move each room to one of the targets, preferably the backend from which it came, with up to maxConcurrentMoves at
 // a time. It returns the rooms whose move has failed, each with the reason.
-func (r *rollout) moveBack(ctx context.Context, rooms []admin.Room, targets []admin.Backend) []LeftRoom {
+func (r *rollout) moveBack(ctx context.Context, rooms []admin.Room, targets []admin.Backend) (stuck []LeftRoom) {
 	errs := make([]error, len(rooms))
 	var moves errgroup.Group
 	moves.SetLimit(maxConcurrentMoves)
@@ -90,16 +138,16 @@ func (r *rollout) moveBack(ctx context.Context, rooms []admin.Room, targets []ad
 	}
 	_ = moves.Wait() // errs has the errors
 
-	left := []LeftRoom{}
 	for i, room := range rooms {
 		if errs[i] != nil {
-			left = append(left, LeftRoom{Room: room.Room, Name: room.Name, BackendName: room.BackendName, Reason: errs[i].Error()})
+			stuck = append(stuck, leftRoom(room, errs[i].Error()))
 		}
 	}
-	return left
+	return stuck
 }
 
 func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []admin.Backend) error {
+	r.trials.noteVisitor(room.Room)
 	origin := r.trials.origin(room.Room)
 	if hasID(targets, origin) {
 		targets = slices.DeleteFunc(slices.Clone(targets), func(b admin.Backend) bool { return b.ID != origin })
@@ -110,8 +158,12 @@ func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []a
 	}
 
 	// Move the room with DiscardState, because the new code may be unable to save it. If the save fails, the room continues from its last
-	// commit, and its clients resend the rest, as after a crash.
-	return r.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), DiscardState: true})
+	// commit, and its clients resend the rest, as after a crash. With Trial, the room returns unnoticed if the old code rejects it.
+	return r.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), DiscardState: true, Trial: true})
+}
+
+func cannotLoad(id, name string) error {
+	return fmt.Errorf("the old backends cannot load room %s since the new ones have had it", label(id, name))
 }
 
 // checkReturnedRooms checks, after a rollback, all rooms that have run on a new backend, several at a time. It fails if the old backends
@@ -129,23 +181,20 @@ func (r *rollout) checkReturnedRooms(ctx context.Context) error {
 // on the room's history. A room passes if it was already failing, or if nothing can be learned about it.
 func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
 	why, err := r.cluster.explain(ctx, id)
-	if err != nil || r.judge.wasFailing(id) {
+	if err != nil || r.judge.baseline.has(id, fault{handler: "load"}) {
 		return nil
 	}
 
-	cannotLoad := slices.ContainsFunc(why.Assignments, func(a admin.Assignment) bool {
-		return a.FailedHandler == "load" && a.FailedAt.After(r.judge.began) && r.fleet.isOld(a.Backend, a.BackendName)
+	fails := slices.ContainsFunc(why.Assignments, func(a admin.Assignment) bool {
+		return a.FailedHandler == "load" && a.FailedAt.After(r.judge.baseline.began) && r.fleet.isOld(a.Backend, a.BackendName)
 	})
-	if checkers := r.fleet.checkers(r.fleet.witnesses()); len(checkers) > 0 {
-		own := slices.IndexFunc(checkers, func(b admin.Backend) bool { return b.ID == why.Room.Backend })
-		result, err := r.cluster.checkSettled(ctx, checkers[max(own, 0)], id)
-		if err == nil && slices.Contains([]string{admin.CheckStored, admin.CheckRunning, admin.CheckRefused}, result.Outcome) {
-			cannotLoad = result.FailedHandler == "load"
-		}
+	result, err := r.judge.baseline.test(ctx, why.Room)
+	if err == nil && slices.Contains([]string{admin.CheckStored, admin.CheckRunning, admin.CheckRefused}, result.Outcome) {
+		fails = result.FailedHandler == "load"
 	}
 
-	if cannotLoad {
-		return fmt.Errorf("the old backends cannot load room %s since the new ones have had it", label(id, why.Room.Name))
+	if fails {
+		return cannotLoad(id, why.Room.Name)
 	}
 	return nil
 }

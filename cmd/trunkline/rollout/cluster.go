@@ -33,6 +33,7 @@ type API interface {
 	ExplainRoom(context.Context, admin.Filter) (admin.RoomExplanation, error)
 	MoveRoom(ctx context.Context, app, room string, req admin.MoveRequest) (admin.Move, error)
 	Drain(ctx context.Context, app string, req admin.DrainRequest) (admin.Backend, error)
+	SetRoles(ctx context.Context, app string, req admin.RolesRequest) (admin.RolesResult, error)
 	BackendAbilities(ctx context.Context, backend uint64) (admin.BackendAbilities, error)
 	CheckBackend(ctx context.Context, backend uint64, req admin.CheckRequest) (admin.CheckResult, error)
 }
@@ -63,6 +64,18 @@ func retry[T any](ctx context.Context, call func(context.Context) (T, error)) (T
 			return result, ctx.Err()
 		}
 	}
+}
+
+// retryToCompletion is like retry, but completes a call that has begun even if ctx ends, so that no change takes effect unobserved.
+func retryToCompletion[T any](ctx context.Context, call func(context.Context) (T, error)) (T, error) {
+	return retry(ctx, func(context.Context) (result T, err error) {
+		if ctx.Err() != nil {
+			return result, ctx.Err()
+		}
+		callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+		defer cancel()
+		return call(callCtx)
+	})
 }
 
 func isNotFound(err error) bool {
@@ -130,16 +143,11 @@ func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveReque
 }
 
 // setDraining starts or cancels the drain of each backend in turn, with retries. It skips a backend that has ended, and stops at any other
-// error. If ctx ends, it still completes a call that has begun.
+// error.
 func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, draining bool) error {
 	for _, b := range backends {
-		_, err := retry(ctx, func(context.Context) (admin.Backend, error) {
-			if ctx.Err() != nil {
-				return admin.Backend{}, ctx.Err()
-			}
-			callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
-			defer cancel()
-			return c.api.Drain(callCtx, c.app, admin.DrainRequest{Backend: fmt.Sprint(b.ID), Cancel: !draining})
+		_, err := retryToCompletion(ctx, func(ctx context.Context) (admin.Backend, error) {
+			return c.api.Drain(ctx, c.app, admin.DrainRequest{Backend: fmt.Sprint(b.ID), Cancel: !draining})
 		})
 		if err != nil && !isNotFound(err) {
 			return err
@@ -148,10 +156,10 @@ func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, dra
 	return nil
 }
 
-// check has a backend check a room, and polls until the result is known. If that takes longer than c.timeout, it returns no error, but a
-// result whose FailedHandler is the constant hangs. If room is "", the result is a sample of the stored rooms.
-func (c *cluster) check(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
-	req := admin.CheckRequest{Room: room, ID: rand.Uint64()}
+// check sends a backend a check, and polls until the result is known. If that takes longer than c.timeout, it returns no error, but a
+// result whose FailedHandler is the constant hangs.
+func (c *cluster) check(ctx context.Context, b admin.Backend, req admin.CheckRequest) (admin.CheckResult, error) {
+	req.ID = rand.Uint64()
 	for deadline := time.Now().Add(c.timeout); time.Now().Before(deadline); {
 		result, err := retry(ctx, func(ctx context.Context) (admin.CheckResult, error) { return c.api.CheckBackend(ctx, b.ID, req) })
 		if err != nil || result.Outcome != admin.CheckPending {
@@ -162,12 +170,29 @@ func (c *cluster) check(ctx context.Context, b admin.Backend, room string) (admi
 }
 
 // checkSettled has a backend check a room, and repeats the check for up to retryTime while the room is just leaving that backend.
-func (c *cluster) checkSettled(ctx context.Context, b admin.Backend, room string) (admin.CheckResult, error) {
+func (c *cluster) checkSettled(ctx context.Context, b admin.Backend, req admin.CheckRequest) (admin.CheckResult, error) {
 	for deadline := time.Now().Add(retryTime); ; {
-		result, err := c.check(ctx, b, room)
+		result, err := c.check(ctx, b, req)
 		if err != nil || result.Outcome != admin.CheckLeaving || time.Now().After(deadline) {
 			return result, err
 		}
 		chans.Sleep(ctx, retryPause)
+	}
+}
+
+// listFailures calls visit for each function that has recently failed in a room of a backend, with the time of its last failure.
+func (c *cluster) listFailures(ctx context.Context, b admin.Backend, visit func(admin.FunctionFailure, time.Time) error) error {
+	for after := uint64(0); ; {
+		page, err := c.check(ctx, b, admin.CheckRequest{Failures: true, After: after})
+		if err != nil || len(page.Failures) == 0 {
+			return err
+		}
+		now := time.Now()
+		for _, f := range page.Failures {
+			if err := visit(f, now.Add(-time.Duration(f.AgeMillis)*time.Millisecond)); err != nil {
+				return err
+			}
+		}
+		after = page.Next
 	}
 }

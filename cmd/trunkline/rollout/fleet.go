@@ -19,7 +19,7 @@ const defaultCapacity = 1000
 type fleet struct {
 	// These fields describe the backends as they were at the start of the rollout, and never change.
 	old, new []admin.Backend // new is not empty
-	checks   map[uint64]bool // the backends whose SDK answers checks
+	can      map[uint64]admin.BackendAbilities
 
 	switched atomic.Bool // the new backends take rooms
 
@@ -35,7 +35,7 @@ func findFleet(ctx context.Context, c *cluster, cfg Config) (*fleet, error) {
 		return nil, err
 	}
 
-	f := &fleet{checks: map[uint64]bool{}, chosen: map[uint64]int{}}
+	f := &fleet{can: map[uint64]admin.BackendAbilities{}, chosen: map[uint64]int{}}
 	f.new, err = selectNew(all, cfg)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func namesOf(backends []admin.Backend) (names []string) {
 	return names
 }
 
-// askAbilities asks each backend what it supports, and records which ones answer checks. If there are old backends, it fails unless all
+// askAbilities asks each backend what it supports, and records that. If there are old backends, it fails unless all
 // backends can save their rooms to one store. That includes the new ones, because rooms must be able to come back.
 func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 	var store string
@@ -116,16 +116,20 @@ func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 			return fmt.Errorf("the backends %q and %q do not share a store, so the rooms would lose their state; give both the same store",
 				f.old[0].BackendName, b.BackendName)
 		}
-		f.checks[b.ID] = can.Checks
+		f.can[b.ID] = can
 	}
 	return nil
 }
 
 func (f *fleet) warn(progress func(string)) {
 	for _, b := range f.new {
-		if !f.checks[b.ID] && len(f.old) > 0 {
+		switch can := f.can[b.ID]; {
+		case len(f.old) == 0:
+		case !can.Checks:
 			progress(fmt.Sprintf("warning: the SDK of backend %q is too old to check stored rooms or to save on request, "+
 				"so only the failures that it reports are noticed; upgrade its SDK", b.BackendName))
+		case !can.DryRuns:
+			progress(fmt.Sprintf("warning: the SDK or the node of backend %q is too old to dry-run running rooms; upgrade it", b.BackendName))
 		}
 	}
 	for _, b := range f.old {
@@ -138,18 +142,18 @@ func (f *fleet) warn(progress func(string)) {
 // serving returns the old backends that take rooms during the rollout and after its failure: those that were not draining at its start,
 // or all of them if each one was.
 func (f *fleet) serving() []admin.Backend {
-	open := slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return b.Draining })
+	open := onlyOpen(f.old)
 	if len(open) == 0 {
 		return f.old
 	}
 	return open
 }
 
-// witnesses returns the old backends that can tell whether a room was already failing before the rollout. It omits a backend that is
-// drained and empty, which may be left over from a failed release.
+// witnesses returns the old backends that can tell whether a room was already failing before the rollout. Beside serving ones, it omits
+// those that are on standby, or drained and empty, which may be left over from a failed release.
 func (f *fleet) witnesses() []admin.Backend {
 	serving := f.serving()
-	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return b.Rooms == 0 && !hasID(serving, b.ID) })
+	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return (b.Rooms == 0 || b.Standby) && !hasID(serving, b.ID) })
 }
 
 func (f *fleet) isWitness(id uint64, name string) bool {
@@ -178,7 +182,17 @@ func (f *fleet) newAmong(backends []admin.Backend) []admin.Backend {
 
 // checkers filters backends down to the ones whose SDK answers checks.
 func (f *fleet) checkers(backends []admin.Backend) []admin.Backend {
-	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.checks[b.ID] })
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.can[b.ID].Checks })
+}
+
+// dryRunners filters backends down to the ones that dry-run running rooms and list their failures.
+func (f *fleet) dryRunners(backends []admin.Backend) []admin.Backend {
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.can[b.ID].DryRuns })
+}
+
+// hasSwitchedBefore reports whether the new backends already serve in place of the old ones, which are all on standby.
+func (f *fleet) hasSwitchedBefore() bool {
+	return len(onlyOpen(f.new)) > 0 && !slices.ContainsFunc(f.old, func(b admin.Backend) bool { return !b.Standby })
 }
 
 func (f *fleet) needsOldVersion(room admin.Room) bool { return len(withVersionFor(room, f.new)) == 0 }

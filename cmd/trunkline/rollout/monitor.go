@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
@@ -17,6 +19,7 @@ const monitorInterval = 500 * time.Millisecond
 // backends, of rooms that have passed their trial, and of rooms that the cluster has placed on a new backend. One goroutine owns it.
 type monitor struct {
 	cluster *cluster
+	roles   *roles
 	fleet   *fleet
 	judge   *judge
 	trials  *trials
@@ -42,6 +45,9 @@ func (m *monitor) run(ctx context.Context, stepsEnded <-chan struct{}) error {
 }
 
 func (m *monitor) look(ctx context.Context) error {
+	if err := m.roles.set(ctx, roleChange{}); err != nil {
+		return err
+	}
 	if err := m.lookAtBackends(ctx); err != nil {
 		return err
 	}
@@ -55,6 +61,7 @@ func (m *monitor) look(ctx context.Context) error {
 	for _, room := range rooms {
 		if m.fleet.hasOnNew(room) {
 			m.seen[room.Room] = room
+			m.trials.noteVisitor(room.Room)
 		}
 	}
 
@@ -66,7 +73,30 @@ func (m *monitor) look(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return m.lookAtFailures(ctx)
+}
+
+// lookAtFailures weighs each function that has failed on a new backend since the rollout began. Only the backend knows of them all: the
+// cluster sees just a room's last exception, and a room whose creation fails may never be listed.
+func (m *monitor) lookAtFailures(ctx context.Context) error {
+	group, groupCtx := errgroup.WithContext(ctx)
+	for _, b := range m.fleet.dryRunners(m.fleet.new) {
+		group.Go(func() error {
+			return m.cluster.listFailures(groupCtx, b, func(f admin.FunctionFailure, at time.Time) error {
+				if at.Before(m.judge.baseline.began) {
+					return nil
+				}
+				m.trials.noteVisitor(f.Room)
+				return m.judge.weigh(groupCtx, &Failure{Room: f.Room, Name: f.Name, BackendName: b.BackendName, Handler: f.Handler, Function: f.Function})
+			})
+		})
+	}
+
+	err := group.Wait()
+	if _, isUnanswered := errors.AsType[*admin.Failure](err); isUnanswered { // a backend that has ended is the better explanation
+		return cmp.Or(m.lookAtBackends(ctx), err)
+	}
+	return err
 }
 
 func (m *monitor) lookAtBackends(ctx context.Context) error {
@@ -116,10 +146,6 @@ func (m *monitor) explainDeparture(ctx context.Context, room admin.Room) error {
 	if err != nil {
 		return err
 	}
-	var movedIn uint64
-	if m.trials.origin(room.Room) != 0 {
-		movedIn = room.Epoch
-	}
 	why.Room.Name = cmp.Or(room.Name, why.Room.Name)
-	return m.judge.weighHistory(ctx, why, room.Epoch, movedIn)
+	return m.judge.weighHistory(ctx, why, room.Epoch)
 }

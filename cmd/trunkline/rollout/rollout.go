@@ -1,15 +1,19 @@
 // Package rollout hands an app's rooms from its old backends to new ones, and brings them back if the new ones fail. It uses only the
 // admin API.
 //
-// The new backends are drained until they have proved themselves. So they get only the rooms that the rollout gives them, and a room that
-// fails there returns to an old backend by the cluster's own rules, even if the rollout is killed.
+// The side that is not serving is on standby: first the new backends, and after the switch the old ones. A standby backend gets only the
+// rooms that the rollout gives it, and those that no other backend can serve. So at whichever step a rollout fails, is killed or is
+// superseded, the cluster's own rules keep every room available that some backend can serve.
 //
 //	rollout.go   the steps, in order
 //	fleet.go     which backends are old and new, whether rooms can move between them, and where each room goes
 //	cluster.go   the calls to the admin API
-//	stored.go    the check of stored rooms, before any room moves
+//	roles.go     which backends are open and which on standby
+//	dry_run.go   the copies of rooms that run before any room moves
 //	trial.go     one room's move, and the checks that follow it
 //	monitor.go   what else happens to the new backends meanwhile
+//	failure.go   what has failed
+//	baseline.go  what was already failing on the old backends
 //	judge.go     whether a room's failure counts against the new backends
 //	back.go      the rollback
 //
@@ -35,7 +39,7 @@ const (
 	firstRooms = 3
 	// lastPasses is the most passes in which the rollout moves remaining rooms, once the old backends get no new ones.
 	lastPasses = 3
-	// leastWatch is how long the new backends must stay up even if they get no room, unless Config.Watch is shorter.
+	// leastWatch is how long the new backends must stay up before the switch even if they get no room, unless Config.Watch is shorter.
 	leastWatch = 2 * time.Second
 )
 
@@ -49,6 +53,8 @@ type Config struct {
 	Timeout  time.Duration // how long a room may take to load and save
 	Rate     int           // moves per second; positive
 	Tolerate int           // how many rooms may fail without ending the rollout
+	// SkipRunningCopies limits dry runs to stored rooms, for a game in which a copy would disturb the running room.
+	SkipRunningCopies bool
 
 	// Progress gets one line of text at a time, from any goroutine. A line may contain the names of rooms and backends.
 	Progress func(line string)
@@ -58,6 +64,7 @@ type Config struct {
 // needed, and the failure, if any.
 type Report struct {
 	Checked int          `json:"checked"`          // the stored rooms that new backends have loaded without committing
+	DryRuns int          `json:"dryRuns"`          // the running rooms whose copy has passed before the first move
 	Moved   int          `json:"moved"`            // the rooms that have passed on a new backend
 	Left    []LeftRoom   `json:"left"`             // the rooms that are not where they should be after the rollout or its rollback
 	Old     []OldBackend `json:"old"`              // empty after a failure
@@ -97,7 +104,9 @@ type rollout struct {
 	Config
 	cluster *cluster
 	fleet   *fleet
+	roles   *roles
 	judge   *judge
+	dryRuns *dryRuns
 	trials  *trials
 }
 
@@ -111,8 +120,12 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 		return report, fmt.Errorf("%w. Nothing has changed", err)
 	}
 	j := newJudge(c, f, cfg)
-	r := &rollout{Config: cfg, cluster: c, fleet: f, judge: j, trials: newTrials(c, f, j, cfg)}
+	d := &dryRuns{cluster: c, fleet: f, judge: j, cfg: cfg}
+	r := &rollout{Config: cfg, cluster: c, fleet: f, judge: j, dryRuns: d, trials: newTrials(c, f, j, d, cfg)}
 
+	if r.roles, err = takeOver(ctx, c, r.firstRoles(), cfg.Progress); err != nil {
+		return report, fmt.Errorf("%w. No room has moved", err)
+	}
 	err = r.runMonitored(ctx, &report)
 	report.Moved = r.trials.countPassed()
 	if err == nil {
@@ -124,29 +137,28 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	}
 	report.Failure, _ = errors.AsType[*Failure](err)
 	report.Old = []OldBackend{}
-	if len(f.old) == 0 {
-		return report, NotUndoneError{fmt.Errorf("%w. The app had no other backend, so the new ones still take rooms", err)}
-	}
+	// The rooms must come back after an interrupt too, so the rollback ignores the end of ctx.
+	err = r.undo(context.WithoutCancel(ctx), err, &report)
+	return report, err
+}
 
-	cfg.Progress(fmt.Sprintf("%v; bringing the rooms back", err))
-	// The rooms must come back after an interrupt too, so the way back ignores the end of ctx.
-	left, backErr := r.bringBack(context.WithoutCancel(ctx))
-	report.Left = left
-	if loadErr := r.checkReturnedRooms(context.WithoutCancel(ctx)); loadErr != nil {
-		report.Needed = namesOf(f.new)
-		backErr = fmt.Errorf("%w. Keep the new code, and roll out to it again or to a fix of it", loadErr)
+// firstRoles puts the new backends on standby and opens the serving old ones. The new ones stay open if the app has no old backend, or if
+// they already serve in place of the old ones.
+func (r *rollout) firstRoles() roleChange {
+	if len(r.fleet.old) == 0 {
+		r.Progress("the app has no other backend, so the new ones are checked while they take all rooms")
 	}
-	if backErr != nil {
-		return report, NotUndoneError{fmt.Errorf("%w. The way back has failed too: %w", err, backErr)}
+	if len(r.fleet.old) == 0 || r.fleet.hasSwitchedBefore() {
+		r.fleet.switched.Store(true)
+		return roleChange{open: r.fleet.new}
 	}
-	report.Undone = namesOf(f.new)
-	return report, fmt.Errorf("%w. The old backends serve all rooms, and the new ones are drained", err)
+	return roleChange{open: r.fleet.serving(), standby: r.fleet.new}
 }
 
 // runMonitored runs the rollout's steps while a monitor polls the cluster beside them. The first failure that either finds ends both, and
 // is returned.
 func (r *rollout) runMonitored(ctx context.Context, report *Report) error {
-	m := &monitor{cluster: r.cluster, fleet: r.fleet, judge: r.judge, trials: r.trials}
+	m := &monitor{cluster: r.cluster, roles: r.roles, fleet: r.fleet, judge: r.judge, trials: r.trials}
 	stepsEnded := make(chan struct{})
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.run(ctx, stepsEnded) })
@@ -162,12 +174,12 @@ func (r *rollout) runMonitored(ctx context.Context, report *Report) error {
 
 func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
 	hasStayedUp := time.After(min(r.Watch, leastWatch))
-	if err := r.closeNewBackends(ctx); err != nil {
+	r.judge.baseline.readLists(ctx)
+
+	if report.Checked, err = r.dryRuns.runStored(ctx); err != nil {
 		return err
 	}
-
-	report.Checked, err = r.checkStoredRooms(ctx)
-	if err != nil {
+	if report.DryRuns, err = r.dryRuns.runRunning(ctx); err != nil {
 		return err
 	}
 	if err := r.moveRunningRooms(ctx); err != nil {
@@ -179,21 +191,15 @@ func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
 	if err != nil {
 		return err
 	}
-	report.Left, err = r.moveLastRooms(ctx, report.Old)
-	return err
-}
 
-// closeNewBackends drains the new backends and cancels any drain of the serving old ones, so that those get all new rooms. If the app has
-// no old backend, it cancels the drain of the new ones instead.
-func (r *rollout) closeNewBackends(ctx context.Context) error {
-	if len(r.fleet.old) == 0 {
-		r.Progress("the app has no other backend, so the new ones are checked while they take all rooms")
-		return r.cluster.setDraining(ctx, r.fleet.new, false)
-	}
-	if err := r.cluster.setDraining(ctx, r.fleet.serving(), false); err != nil {
+	// From now on, rooms start on the new backends, where the monitor watches them.
+	r.Progress(fmt.Sprintf("watching new rooms for %v", r.Watch))
+	hasWatched := time.After(r.Watch)
+	if report.Left, err = r.moveLastRooms(ctx, report.Old); err != nil {
 		return err
 	}
-	return r.cluster.setDraining(ctx, r.fleet.new, true)
+	chans.Wait(ctx, hasWatched)
+	return ctx.Err()
 }
 
 // moveRunningRooms moves firstRooms running rooms at a time to the new backends, until one has run there without a failure, and then moves
@@ -233,8 +239,8 @@ func byRisk(a, b admin.Room) int {
 	return cmp.Compare(a.Sessions, b.Sessions)
 }
 
-// switchBackends opens the new backends for new rooms and drains the old ones, except those whose version some room requires. It returns
-// the old backends, and which of them are still needed.
+// switchBackends opens the new backends for new rooms and puts the old ones on standby, except those whose version some room requires.
+// It returns the old backends, and which of them are still needed.
 func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	var rooms []admin.Room
 	var err error
@@ -244,12 +250,6 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 	if err != nil {
 		return nil, err
 	}
-
-	// Open the new backends before the old ones are drained, so that some backend takes new rooms at all times.
-	if err := r.cluster.setDraining(ctx, r.fleet.new, false); err != nil {
-		return nil, err
-	}
-	r.fleet.switched.Store(true)
 
 	live, err := r.cluster.backends(ctx)
 	if err != nil {
@@ -265,7 +265,8 @@ func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
 			needless = append(needless, b)
 		}
 	}
-	return result, r.cluster.setDraining(ctx, needless, true)
+	r.fleet.switched.Store(true)
+	return result, r.roles.set(ctx, roleChange{open: r.fleet.new, standby: onlyOpen(needless)})
 }
 
 // moveLastRooms moves to the new backends the rooms that have begun on an old backend or returned to one meanwhile, in up to lastPasses
@@ -316,7 +317,7 @@ func (r *rollout) explainLeftRooms(rooms []admin.Room, old []OldBackend) ([]Left
 				return nil, err
 			}
 		}
-		left = append(left, LeftRoom{Room: room.Room, Name: room.Name, BackendName: room.BackendName, Reason: reason})
+		left = append(left, leftRoom(room, reason))
 	}
 	return left, nil
 }

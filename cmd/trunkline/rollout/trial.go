@@ -24,6 +24,7 @@ type trials struct {
 	cluster *cluster
 	fleet   *fleet
 	judge   *judge
+	dryRuns *dryRuns
 	cfg     Config
 
 	mu        sync.Mutex
@@ -38,13 +39,12 @@ type stay struct {
 	room, name string
 	backend    admin.Backend
 	epoch      uint64
-	moved      bool // the rollout has moved the room to this backend
 	loaded     bool // the backend is known to have loaded the room
 }
 
-func newTrials(c *cluster, f *fleet, j *judge, cfg Config) *trials {
+func newTrials(c *cluster, f *fleet, j *judge, d *dryRuns, cfg Config) *trials {
 	return &trials{
-		cluster: c, fleet: f, judge: j, cfg: cfg,
+		cluster: c, fleet: f, judge: j, dryRuns: d, cfg: cfg,
 		passed: map[string]bool{}, visitors: map[string]bool{}, origins: map[string]uint64{}, obstacles: map[string]string{},
 	}
 }
@@ -73,7 +73,6 @@ func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
 // that the room has passed. It calls leavePlace once the room is loaded, so that the next move can start.
 func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) error {
 	defer leavePlace()
-	t.noteVisitor(room.Room)
 	s, err := t.begin(ctx, room.Room)
 	if s == nil || t.judge.isFailing(room) {
 		return err
@@ -97,7 +96,7 @@ func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) er
 }
 
 // begin moves a room to a new backend, unless it is on one already, and returns its stay, which is its assignment to that backend. The
-// stay is nil if the room may not move, or has not arrived. In the latter case, the judge decides whether that is a failure.
+// stay is nil if the room may not move, has failed its dry run, or has not arrived. The judge decides whether the last two are errors.
 func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	before, err := t.cluster.explain(ctx, id)
 	if err != nil {
@@ -105,14 +104,21 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	}
 	room := before.Room
 	if i := slices.IndexFunc(t.fleet.new, func(b admin.Backend) bool { return b.ID == room.Backend }); i >= 0 {
+		t.noteVisitor(id)
 		return &stay{room: id, name: room.Name, backend: t.fleet.new[i], epoch: room.Epoch, loaded: true}, nil
 	}
 	if !t.fleet.mayMove(room) {
 		return nil, nil
 	}
 
-	t.judge.noteSurvivedErrors(before)
+	// The room may have changed or started since the first dry runs.
 	to, _ := t.fleet.choose(room, t.fleet.new)
+	if mayMove, err := t.dryRuns.clear(ctx, to, room); !mayMove {
+		return nil, err
+	}
+
+	t.judge.baseline.noteMove(before)
+	t.noteVisitor(id)
 	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true})
 	t.noteMove(room, moveErr)
 
@@ -124,12 +130,12 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	}
 	for _, a := range after.Assignments {
 		if a.Backend == to.ID && a.Epoch > room.Epoch {
-			return &stay{room: id, name: room.Name, backend: to, epoch: a.Epoch, moved: true, loaded: moveErr == nil}, nil
+			return &stay{room: id, name: room.Name, backend: to, epoch: a.Epoch, loaded: moveErr == nil}, nil
 		}
 	}
 
 	chans.Sleep(ctx, retryPause)
-	return nil, t.judge.examineUnmoved(ctx, after)
+	return nil, t.judge.examineUnmoved(ctx, after.Room)
 }
 
 func (t *trials) noteMove(room admin.Room, err error) {
@@ -183,13 +189,13 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 // SDK answers no checks, the room counts as running once it has loaded or reported activity.
 func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) (admin.CheckResult, error) {
 	switch {
-	case !t.fleet.checks[s.backend.ID] && (s.loaded || why.Activity != nil):
+	case !t.fleet.can[s.backend.ID].Checks && (s.loaded || why.Activity != nil):
 		return admin.CheckResult{Outcome: admin.CheckRunning}, nil
-	case !t.fleet.checks[s.backend.ID]:
+	case !t.fleet.can[s.backend.ID].Checks:
 		return admin.CheckResult{Outcome: admin.CheckNothing}, nil
 	}
 
-	result, err := t.cluster.check(ctx, s.backend, s.room)
+	result, err := t.cluster.check(ctx, s.backend, admin.CheckRequest{Room: s.room})
 	if err != nil {
 		reason := "the backend has ended or stopped responding: " + err.Error()
 		return result, &Failure{Room: s.room, Name: s.name, BackendName: s.backend.BackendName, Reason: reason}
@@ -220,10 +226,7 @@ func (t *trials) fail(ctx context.Context, s *stay, handler string, why admin.Ro
 	if why.Room.Epoch == s.epoch && why.Activity != nil && why.Activity.LastHandler == handler {
 		failure.Function = why.Activity.LastFunction
 	}
-	if s.moved {
-		return t.judge.weigh(ctx, failure, s.epoch)
-	}
-	return t.judge.weigh(ctx, failure, 0)
+	return t.judge.weigh(ctx, failure)
 }
 
 func (t *trials) noteVisitor(room string) {

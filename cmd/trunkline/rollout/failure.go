@@ -1,0 +1,76 @@
+package rollout
+
+import (
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// Failure describes the failure that has ended a rollout: the backend, the room if there is one, and either the Handler that has failed or
+// another Reason.
+type Failure struct {
+	Room        string `json:"room,omitempty"` // empty if a whole backend has failed
+	Name        string `json:"name,omitempty"`
+	BackendName string `json:"backendName"`
+	Handler     string `json:"handler,omitempty"`  // like admin.Assignment.FailedHandler
+	Function    string `json:"function,omitempty"` // like admin.RoomActivity.LastFunction
+	DryRun      bool   `json:"dryRun,omitempty"`   // only a copy of the room has failed
+	Reason      string `json:"reason,omitempty"`
+}
+
+func (f *Failure) Error() string {
+	room, where := label(f.Room, f.Name), fmt.Sprintf("on backend %q", f.BackendName)
+	if f.DryRun {
+		where += " in a dry run"
+	}
+	switch {
+	case f.Room == "":
+		return fmt.Sprintf("backend %q has failed: %s", f.BackendName, f.Reason)
+	case f.Handler == "":
+		return fmt.Sprintf("room %s has failed %s: %s", room, where, f.Reason)
+	case f.DryRun:
+		return fmt.Sprintf("%v of room %s has failed %s; the backend's log has the error", f.fault(), room, where)
+	}
+	return fmt.Sprintf("%v of room %s has failed %s, whose log has the error", f.fault(), room, where)
+}
+
+func (f *Failure) fault() fault { return fault{f.Handler, f.Function} }
+
+func label(id, name string) string {
+	if name == "" || name == id {
+		return id
+	}
+	return fmt.Sprintf("%q (%s)", name, id)
+}
+
+// A fault names the code that has failed. Plain handlers, older SDKs and a room's history give no function.
+type fault struct{ handler, function string }
+
+// is reports whether two faults are in the same function, or in the same handler if that is all that is known.
+func (f fault) is(other fault) bool {
+	if f.function != "" && other.function != "" {
+		return f.function == other.function
+	}
+	return f.handler == other.handler
+}
+
+func (f fault) String() string {
+	switch {
+	case f.function != "":
+		return f.function
+	case f.handler == "every":
+		return `the tick (handler "every")`
+	}
+	return fmt.Sprintf("the handler %q", f.handler)
+}
+
+// faultsOf returns everything that has failed in a check of a room.
+func faultsOf(result admin.CheckResult) (faults []fault) {
+	for _, f := range result.Failures {
+		faults = append(faults, fault{f.Handler, f.Function})
+	}
+	if len(faults) == 0 && result.FailedHandler != "" {
+		return []fault{{handler: result.FailedHandler}}
+	}
+	return faults
+}
