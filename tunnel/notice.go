@@ -1,6 +1,7 @@
 package tunnel
 
 import (
+	"encoding/binary"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -64,10 +65,23 @@ type AskCheck struct {
 	Room   wire.RoomID
 	Number uint64 // identifies the check on its tunnel
 	Check  wire.Check
+	After  uint64 // for wire.CheckFailures
 }
 
 func (n AskCheck) asTrace() Trace {
-	return Trace{Kind: wire.TraceAskCheck, Room: n.Room, Index: n.Number, Code: uint16(n.Check)}
+	t := Trace{Kind: wire.TraceAskCheck, Room: n.Room, Index: n.Number, Code: uint16(n.Check)}
+	if n.After != 0 {
+		t.User = string(binary.BigEndian.AppendUint64(nil, n.After))
+	}
+	return t
+}
+
+func decodeAskCheck(t Trace) AskCheck {
+	n := AskCheck{Room: t.Room, Number: t.Index, Check: wire.Check(t.Code)}
+	if len(t.User) >= 8 {
+		n.After = binary.BigEndian.Uint64([]byte(t.User))
+	}
+	return n
 }
 
 // Checked has the outcome and the details of a rollout's check. It is a backend's answer to the AskCheck with the same Number.
@@ -178,7 +192,7 @@ func noticeIn(t Trace) Notice {
 		return Failing{Room: t.Room, Epoch: t.Epoch, Function: wire.CleanFunctionName(t.User), Age: decodeDuration(t.Index)}
 
 	case wire.TraceAskCheck:
-		return AskCheck{Room: t.Room, Number: t.Index, Check: wire.Check(t.Code)}
+		return decodeAskCheck(t)
 	case wire.TraceChecked:
 		return Checked{Room: t.Room, Number: t.Index, Outcome: wire.CheckOutcome(t.Code), Body: []byte(t.User)}
 

@@ -14,7 +14,8 @@ type Check uint16
 
 // The checks that a node can ask of a backend. A backend ignores any other.
 const (
-	// CheckPing only tests whether the backend supports checks. The answer is CheckedNothing.
+	// CheckPing only tests whether the backend supports checks. The answer is CheckedNothing, and its user field is empty or
+	// begins with a byte of flags, such as PingDryRuns.
 	CheckPing Check = 1 + iota
 	// CheckSample asks for the IDs of up to MaxSample stored rooms, some of each kind. The answer CheckedStored has them in the frame's
 	// user field, each as a u64.
@@ -23,7 +24,17 @@ const (
 	// run: it runs load, some ticks and save on a copy of the last commit, with the epoch 0, and the copy has no outside effect. The user
 	// field of the answer is a CheckedRoom.
 	CheckRoom
+	// CheckDryRun runs a copy of the frame's room as CheckRoom does, with the dryRun handler after load, and continues after a failure. A
+	// backend that has the room runs the copy only if the room's kind has that handler, and otherwise answers CheckedRunning. The user
+	// field of the answer is a DryRun.
+	CheckDryRun
+	// CheckFailures asks what has recently failed in the backend's rooms. The frame's user field is a u64, or empty for 0. The answer is
+	// CheckedNothing, and its user field has the next FailedFunctions with a higher Number, as many as fit.
+	CheckFailures
 )
+
+// PingDryRuns is the flag in the answer to CheckPing with which a backend announces CheckDryRun and CheckFailures.
+const PingDryRuns = 1 << 0
 
 // MaxSample is the largest number of room IDs in the answer to CheckSample.
 const MaxSample = 64

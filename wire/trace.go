@@ -61,6 +61,7 @@ const (
 	HandlerRejoined
 	HandlerPost // client is that of the request's Open, and index the post's counter
 	HandlerPostFailed
+	HandlerDryRun // appears only in the answer to CheckDryRun
 )
 
 // handlerRow has a handler's name, and whether a loaded room runs that handler by itself, without a client's input.
@@ -88,6 +89,7 @@ var handlerTable = [...]handlerRow{
 	HandlerRejoined:   {name: "rejoined", isUnprompted: true},
 	HandlerPost:       {name: "post"},
 	HandlerPostFailed: {name: "postFailed"},
+	HandlerDryRun:     {name: "dryRun"},
 }
 
 // HandlerNamed returns the handler with a name that [Handler.String] gives, such as "join". It returns 0 for an unknown name.

@@ -3,7 +3,9 @@ package owner
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
@@ -20,6 +22,7 @@ var errNoTunnel = errors.New("the backend has no tunnel; check 'trunkline backen
 type CheckQuestion struct {
 	Check wire.Check
 	Room  wire.RoomID
+	After uint64 // for wire.CheckFailures
 	ID    uint64 // chosen by the operator, so that a new question does not get the answer to an earlier one
 }
 
@@ -27,18 +30,22 @@ type CheckQuestion struct {
 type CheckAnswer struct {
 	Outcome wire.CheckOutcome
 	Body    []byte
+	// Unsupported is set instead if the backend was not asked, because it lacks Abilities.DryRuns.
+	Unsupported bool
 }
 
 // Abilities says what a backend can do in a rollout: whether its rooms move with their state, and whether it answers checks.
 type Abilities struct {
-	Saves  bool // its rooms move with their state
-	Checks bool // it answers a CheckQuestion
+	Saves   bool // its rooms move with their state
+	Checks  bool // it answers a CheckQuestion
+	DryRuns bool // it also answers wire.CheckDryRun and wire.CheckFailures
 }
 
 // checkRelay passes checks to one tunnel's backend, and keeps the answers until they are fetched, because a check takes as long as a
 // room's load. It is safe for concurrent use.
 type checkRelay struct {
-	conn *backendConn // constant
+	conn    *backendConn // constant
+	dryRuns atomic.Bool  // a ping has shown Abilities.DryRuns
 
 	mu         sync.Mutex
 	lastNumber uint64                       // guarded by mu, like the maps
@@ -65,19 +72,24 @@ func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, er
 	if t == nil {
 		return Abilities{}, errNoTunnel
 	}
+	return t.abilities(ctx)
+}
 
+func (t *Tunnel) abilities(ctx context.Context) (Abilities, error) {
 	can := Abilities{Saves: tunnel.SupportsMoves(t.Conn) && tunnel.SavesRooms(t.Conn)}
 	if !can.Saves || !t.byTrace.hasFeature() {
 		return can, nil
 	}
 
-	q := CheckQuestion{Check: wire.CheckPing}
+	q := CheckQuestion{Check: wire.CheckPing, ID: rand.Uint64()} // a caller that gives up must not discard another's ping
 	ping := t.checks.ask(q)
 	defer t.checks.forget(q, ping)
 	if err := t.Conn.Probe(ctx); err != nil {
 		return Abilities{}, errors.New("the backend does not respond; see its log")
 	}
 	can.Checks = chans.IsClosed(ping.answered)
+	can.DryRuns = can.Checks && len(ping.answer.Body) > 0 && ping.answer.Body[0]&wire.PingDryRuns != 0
+	t.checks.dryRuns.Store(can.DryRuns)
 	return can, nil
 }
 
@@ -87,6 +99,15 @@ func (o *Owner) Check(ctx context.Context, id wire.BackendID, q CheckQuestion) (
 	t := o.Tunnel(id)
 	if t == nil {
 		return nil, errNoTunnel
+	}
+	if (q.Check == wire.CheckDryRun || q.Check == wire.CheckFailures) && !t.checks.dryRuns.Load() {
+		can, err := t.abilities(ctx) // an older SDK would never answer
+		if err != nil {
+			return nil, err
+		}
+		if !can.DryRuns {
+			return &CheckAnswer{Unsupported: true}, nil
+		}
 	}
 	if !t.byTrace.hasFeature() {
 		return nil, errors.New("the backend is too old for checks; upgrade its SDK")
@@ -117,7 +138,7 @@ func (r *checkRelay) ask(q CheckQuestion) *openCheck {
 	check.expiry = time.AfterFunc(checkTTL, func() { r.forget(q, check) })
 	r.open[q] = check
 	r.unanswered[check.number] = check
-	r.conn.Conn.SendNotice(tunnel.AskCheck{Room: q.Room, Number: check.number, Check: q.Check})
+	r.conn.Conn.SendNotice(tunnel.AskCheck{Room: q.Room, Number: check.number, Check: q.Check, After: q.After})
 	return check
 }
 

@@ -185,6 +185,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodRoomReport.Answer(a.rooms.reportRoom),
 		methodAbilities.Handler(a.rooms.localAbilities),
 		methodCheck.Handler(a.rooms.checkLocal),
+		methodDryRun.Handler(a.rooms.checkLocal),
 		methodOverdue.Answer(a.rooms.listLocalOverdue),
 		methodUnloadedFailing.Answer(a.rooms.localUnloadedFailing),
 		methodWebhookCounts.Answer(a.apps.countDeliveries),

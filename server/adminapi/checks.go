@@ -23,6 +23,8 @@ const checkWait = 3 * time.Second
 var (
 	methodAbilities = rpc.Method[wire.BackendID, owner.Abilities]{Name: "abilities", Bulk: true}
 	methodCheck     = rpc.Method[checkCall, *owner.CheckAnswer]{Name: "check", Bulk: true}
+	// methodDryRun is methodCheck for dry runs and failure lists. An older node rejects it, instead of relaying half of the question.
+	methodDryRun = rpc.Method[checkCall, *owner.CheckAnswer]{Name: "dry-run", Bulk: true}
 )
 
 type checkCall struct {
@@ -43,7 +45,7 @@ func (h *roomHandler) getAbilities(r *http.Request) (any, error) {
 	}
 
 	can, err := askOwner(r.Context(), h.cluster.Nodes(), backend, methodAbilities, backend.ID)
-	out := admin.BackendAbilities{Saves: can.Saves, Checks: can.Checks}
+	out := admin.BackendAbilities{Saves: can.Saves, Checks: can.Checks, DryRuns: can.DryRuns}
 	if backend.Store != 0 {
 		out.Store = fmt.Sprintf("%08x", uint32(backend.Store))
 	}
@@ -60,37 +62,90 @@ func (h *roomHandler) checkBackend(r *http.Request) (any, error) {
 		return nil, err
 	}
 
-	q := owner.CheckQuestion{Check: wire.CheckSample, ID: req.ID}
-	if req.Room != "" {
-		q.Check = wire.CheckRoom
-		q.Room, err = wire.RoomOf(backend.App, req.Room)
-	}
+	q, err := checkQuestion(backend.App, req)
 	if err != nil {
-		return nil, admin.BadRequest.Errorf("invalid room %.64q: %v", req.Room, err)
+		return nil, err
+	}
+	method := methodCheck
+	if req.DryRun || req.Failures {
+		method = methodDryRun
 	}
 
-	answer, err := askOwner(r.Context(), h.cluster.Nodes(), backend, methodCheck, checkCall{backend.ID, q})
-	return describeCheck(q.Check, answer), err
+	answer, err := askOwner(r.Context(), h.cluster.Nodes(), backend, method, checkCall{backend.ID, q})
+	if answer != nil && answer.Unsupported {
+		return nil, admin.NotYet.Errorf("check backend %q: it does not support dry runs or failure lists; "+
+			"upgrade its SDK, and give it a save handler", backend.BackendName)
+	}
+	return describeCheck(q, answer), err
 }
 
-func describeCheck(check wire.Check, answer *owner.CheckAnswer) admin.CheckResult {
+func checkQuestion(app wire.AppID, req admin.CheckRequest) (q owner.CheckQuestion, err error) {
+	q = owner.CheckQuestion{Check: wire.CheckRoom, ID: req.ID, After: req.After}
+	switch {
+	case req.Failures && (req.DryRun || req.Room != ""):
+		return q, admin.BadRequest.Errorf("failures lists all rooms; omit room and dryRun")
+	case req.After != 0 && !req.Failures:
+		return q, admin.BadRequest.Errorf("after requires failures")
+	case req.DryRun && req.Room == "":
+		return q, admin.BadRequest.Errorf("dryRun requires a room")
+	case req.Failures:
+		q.Check = wire.CheckFailures
+		return q, nil
+	case req.Room == "":
+		q.Check = wire.CheckSample
+		return q, nil
+	case req.DryRun:
+		q.Check = wire.CheckDryRun
+	}
+
+	if q.Room, err = wire.RoomOf(app, req.Room); err != nil {
+		return q, admin.BadRequest.Errorf("invalid room %.64q: %v", req.Room, err)
+	}
+	return q, nil
+}
+
+func describeCheck(q owner.CheckQuestion, answer *owner.CheckAnswer) admin.CheckResult {
 	if answer == nil {
 		return admin.CheckResult{Outcome: admin.CheckPending}
 	}
+
 	out := admin.CheckResult{Outcome: cmp.Or(checkOutcomes[answer.Outcome], admin.CheckNothing)}
-	if check == wire.CheckSample {
+	var room wire.CheckedRoom
+	switch q.Check {
+	case wire.CheckSample:
 		for _, id := range wire.DecodeSample(answer.Body) {
 			out.Rooms = append(out.Rooms, id.String())
 		}
-		return out
+	case wire.CheckFailures:
+		out.Next = q.After
+		for _, f := range wire.DecodeFailedFunctions(answer.Body) {
+			if f.Number > out.Next { // a faulty backend must not make its caller page in a circle
+				out.Failures = append(out.Failures, describeFailedFunction(f))
+				out.Next = f.Number
+			}
+		}
+	case wire.CheckDryRun:
+		run := wire.DecodeDryRun(answer.Body)
+		room = run.Room
+		for _, f := range run.Failures {
+			f.Room, f.Name = q.Room, room.Name
+			out.Failures = append(out.Failures, describeFailedFunction(f))
+		}
+	default:
+		room = wire.DecodeCheckedRoom(answer.Body)
 	}
 
-	room := wire.DecodeCheckedRoom(answer.Body)
 	out.Name = room.Name
 	if room.Failed != 0 {
 		out.FailedHandler = room.Failed.String()
 	}
 	return out
+}
+
+func describeFailedFunction(f wire.FailedFunction) admin.FunctionFailure {
+	return admin.FunctionFailure{
+		Room: f.Room.String(), Name: f.Name, Handler: f.Handler.String(), Function: f.Function, AgeMillis: f.Age.Milliseconds(),
+	}
 }
 
 // askOwner sends an RPC for a rollout's check to a backend's owner node, waits up to callTimeout, and returns the response. It turns a
