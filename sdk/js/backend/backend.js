@@ -132,6 +132,8 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
  *   `room.every` has thrown. For `create`, `load` and `save`, its result has no effect. It is not called for `release` or a response's body
  * @property {(room: Room<R, S>) => unknown} [release] frees the room's resources. Another backend may already have the room
+ * @property {(room: Room<R, S>) => unknown} [dryRun] tests a copy of a stored room after `load`, before a rollout moves the room. Throw to
+ *   fail the rollout. The copy has the epoch 0n. With this handler, a copy may run while the same process has the real room
  * @property {Record<string, Handlers>} [kinds] the handlers of each kind of room, which may have their own types of data. The text before the
  *   first colon of a room's name, or of a create's data, selects the kind. The handlers beside `kinds`, if any, serve all other rooms
  */
@@ -183,7 +185,7 @@ const REJECTIONS = {
  * @template [SessionData=any]
  * @overload
  * @param {Options} options
- * @param {Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "kinds">} handlers
+ * @param {Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "dryRun" | "kinds">} handlers
  * @returns {Backend<RoomData, SessionData>}
  */
 /**

@@ -31,6 +31,7 @@ const TABLE = {
   release: { number: 10 },
   post: { number: 15, isOptIn: true },
   postFailed: { number: 16, isOptIn: true },
+  dryRun: { number: 17, isOptIn: true },
   do: { number: 9, isCallback: true },
   every: { number: 11, isCallback: true, isTimer: true },
 };

@@ -1,6 +1,7 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
 import { ASK_ACTIVITY, reportActivity } from "./room/activity.js";
 import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./tunnel/bodies.js";
+import { FailureLog } from "./room/failure-log.js";
 import { Exchange } from "./requests/exchange.js";
 import { logGraceChange } from "./tunnel/grace.js";
 import { Lease } from "./tunnel/lease.js";
@@ -41,6 +42,7 @@ export class Router {
   /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./commit/unsavable.js").Candidates>} */
   unsavableRooms = new Map();
   retries = new Retries();
+  failureLog = new FailureLog();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
   /** @type {import("./room/streaks.js").UnloadedStreaks} */
@@ -173,9 +175,9 @@ export class Router {
     return this.rooms.has(id) || this.#finishing.has(id);
   }
 
-  /** Returns a router with the same handlers and options, for a copy of a room. */
-  withoutRooms() {
-    return new Router(this.kinds, this.log, this.limits, this.bucket);
+  /** Returns a router with the same handlers and options, for a copy of a room. @param {Log} log */
+  withoutRooms(log) {
+    return new Router(this.kinds, log, this.limits, this.bucket);
   }
 
   /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isPromise } from "node:util/types";
 import { SurvivedErrors } from "./activity.js";
 import { CloseError, warnOnce } from "../checks.js";
+import { culpritOf } from "./failure-log.js";
 import { LimitedWarning } from "../pacing/limited-warning.js";
 import { RecentKeys } from "../collections/recent.js";
 import { FailureStreaks } from "./streaks.js";
@@ -17,7 +18,7 @@ import { nameInLog, traitsOf } from "../handlers.js";
  * Tells the handler `error` which handler has thrown, and for which session.
  * @template [SessionData=any]
  * @typedef {object} Failure
- * @property {Exclude<Handler, "error" | "release">} handler
+ * @property {Exclude<Handler, "error" | "release" | "dryRun">} handler
  * @property {Session<SessionData>} [session] the session for which the handler ran
  * @property {string} [function] the name passed to `room.track`, if a tracked function caused the exception
  */
@@ -94,7 +95,14 @@ export class Failures {
   countSurvived(handler, error) {
     const source = this.functions.sourceOf(error);
     this.survived.add(handler, source);
+    this.#record(handler, error);
     if (!source) this.streaks.failed(handler); // a tracked function has its own streak
+  }
+
+  /** Adds a failure to the list that a rollout reads. @param {Failure["handler"]} handler @param {unknown} error */
+  #record(handler, error) {
+    const { id, name, naming } = this.#room;
+    this.#router.failureLog.add(id, name || naming.offered, culpritOf(handler, this.functions.sourceOf(error)));
   }
 
   /** @param {string} handler @param {unknown} error */
@@ -138,7 +146,7 @@ export class Failures {
     if (repeats) return this.countSurvived(handler, error);
 
     this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameInLog(handler)}`);
-    this.#release(handler);
+    this.#release(handler, error);
   }
 
   /**
@@ -196,6 +204,7 @@ export class Failures {
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async report(handler, error, session) {
+    if (handler === "save" && !this.#interrupted) this.#record(handler, error); // it is retried, so it neither counts as survived nor ends the room
     const goesOn = await this.#ask(handler, error, session);
     if (!goesOn || traitsOf(handler).isUnrecoverable) return goesOn;
 
@@ -231,13 +240,16 @@ export class Failures {
     const { label } = this.#room;
     if (this.excused) this.#router.log.warn(`trunkline: reloading room ${label}, whose ${nameInLog(handler)} was interrupted:`, error);
     else this.log(handler, error);
-    this.#release(handler);
+    this.#release(handler, error);
   }
 
-  /** @param {Failure["handler"]} handler */
-  #release(handler) {
+  /** @param {Failure["handler"]} handler @param {unknown} error */
+  #release(handler, error) {
     this.#room.trace.end();
-    if (!this.#interrupted) this.#room.trace.reportFailure(handler);
+    if (!this.#interrupted) {
+      this.#record(handler, error);
+      this.#room.trace.reportFailure(handler);
+    }
     this.#room.stored?.abandon();
     this.#room.release();
   }

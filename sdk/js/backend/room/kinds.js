@@ -67,6 +67,12 @@ export class Kinds {
     return this.declared.has(name) ? name : "";
   }
 
+  /** Reports whether the handlers of a stored room include `dryRun`. @param {{ id: string, name?: string, kind?: string }} room */
+  hasDryRun({ id, name, kind }) {
+    const set = kind ? this.declared.get(kind) : this.declared.get(this.selectedBy(name || id)) ?? this.others;
+    return Boolean(set && this.has(set, "dryRun"));
+  }
+
   /** Whether every set of handlers has the handler `save`. */
   get savesRooms() {
     return this.#sets.every((set) => set.save);

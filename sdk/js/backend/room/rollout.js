@@ -1,9 +1,10 @@
-// Answers the checks of `trunkline rollout`: a ping, a sample of the stored rooms, and the test of one room, which is saved if it runs
-// here and otherwise rehearsed on a copy. wire/check.go describes the frames, and sdk/checks.go is the twin of this file.
+// Answers the checks of `trunkline rollout`: a ping, a sample of the stored rooms, the test or the dry run of one room, and the list of
+// recent failures. wire/check.go describes the frames, and sdk/checks.go is the twin of this file.
 
 import { randomInt } from "node:crypto";
 import { TRACE } from "../tunnel/bodies.js";
 import { listRooms, readRoom } from "../store/inspect.js";
+import { encodeDryRun, encodeFailures } from "./failure-bodies.js";
 import { Rehearsal } from "./rehearsal.js";
 import { handlerNumber } from "../handlers.js";
 /** @import { Frame } from "../codec.js" */
@@ -17,7 +18,8 @@ import { handlerNumber } from "../handlers.js";
 /** The kinds of the Trace frames in which the node asks for a rollout's check, and the backend answers. */
 export const ASK_CHECK = 32;
 const CHECKED = 33;
-const PING = 1, SAMPLE = 2, ROOM = 3;
+const PING = 1, SAMPLE = 2, ROOM = 3, DRY_RUN = 4, FAILURES = 5;
+const PING_DRY_RUNS = 1;
 const NOTHING = 0, RUNNING = 1, STORED = 2, LEAVING = 3, UNREADABLE = 4;
 const OUTCOMES_OF_COPIES = { stored: STORED, refused: 5, hindered: 6 };
 
@@ -26,7 +28,7 @@ const MAX_SAMPLE = 64, SAMPLES_PER_KIND = 8;
 const MAX_SAMPLE_READS = 500, MAX_SAMPLE_MS = 5000;
 
 /** @param {Router} router @param {Tunnel} tunnel @param {Required<Frame>} question */
-export function answerCheck(router, tunnel, { code: check, room: id, index }) {
+export function answerCheck(router, tunnel, { code: check, room: id, index, user }) {
   const send = (/** @type {Answer} */ answer) => tunnel.send({ type: TRACE, size: CHECKED, room: id, index, ...answer });
   const unreadable = (/** @type {unknown} */ error) => {
     router.log.warn("trunkline: cannot read the store for a rollout's check:", error);
@@ -34,10 +36,18 @@ export function answerCheck(router, tunnel, { code: check, room: id, index }) {
   };
 
   const room = router.rooms.get(id);
-  if (check === PING) send({ code: NOTHING });
+  if (check === PING) send({ code: NOTHING, user: Buffer.of(PING_DRY_RUNS) });
   else if (check === SAMPLE) void sampleStore(router).catch(unreadable).then(send);
   else if (check === ROOM && room) room.enqueue(async () => send(await saveRunning(room, router)));
   else if (check === ROOM) void rehearse(router, tunnel, id).catch(unreadable).then(send);
+  else if (check === DRY_RUN) void dryRun(router, tunnel, id).catch(unreadable).then(send);
+  else if (check === FAILURES) send(listFailures(router, Buffer.from(user)));
+}
+
+/** @param {Router} router @param {Buffer} question @returns {Answer} */
+function listFailures({ failureLog }, question) {
+  const after = question.length < 8 ? 0 : Number(question.readBigUInt64BE());
+  return { code: NOTHING, user: encodeFailures(failureLog.after(after)) };
 }
 
 /** @param {TracedHandler | undefined} failed @param {string} name */
@@ -108,6 +118,28 @@ async function rehearse(router, tunnel, id) {
 
   const running = new Rehearsal(router, tunnel, id, stored).run();
   router.delayLoad(id, running); // an application may index its rooms by ID, so the real room must not load while its copy runs
-  const failure = await running;
-  return { code: OUTCOMES_OF_COPIES[failure?.outcome ?? "stored"], user: encodeRoom(failure?.handler, stored.name ?? "") };
+  const { outcome, failed } = await running;
+  return { code: OUTCOMES_OF_COPIES[outcome], user: encodeRoom(failed, stored.name ?? "") };
+}
+
+/**
+ * Dry-runs a copy of a stored room. The handler `dryRun` declares that a copy may run next to the real room. Without it, the real room's
+ * load waits for the copy, and a room that is already here is not copied.
+ * @param {Router} router @param {Tunnel} tunnel @param {bigint} id @returns {Promise<Answer>}
+ */
+async function dryRun(router, tunnel, id) {
+  const running = (/** @type {RoomState} */ room) => ({ code: RUNNING, user: encodeDryRun(room.name) });
+  const before = router.rooms.get(id);
+  if (before?.runsHandlers && !before.kind.has("dryRun")) return running(before);
+
+  const stored = router.bucket && await readRoom(router.bucket, id.toString(36));
+  if (!stored?.content) return { code: NOTHING };
+  const isExclusive = !router.kinds.hasDryRun(stored), room = router.rooms.get(id);
+  if (isExclusive && room?.canSend) return running(room);
+  if (isExclusive && router.hasHandlersOf(id)) return { code: LEAVING };
+
+  const copy = new Rehearsal(router, tunnel, id, stored).dryRun();
+  if (isExclusive) router.delayLoad(id, copy);
+  const { outcome, failed, failures } = await copy;
+  return { code: OUTCOMES_OF_COPIES[outcome], user: encodeDryRun(stored.name ?? "", failed, failures) };
 }

@@ -21,8 +21,12 @@ export class TrackedFunctions {
   #started = 0;
   /** The call that threw each error. @type {WeakMap<object, { name: string, serial: number }>} */
   #sources = new WeakMap();
+  /** The last thrown value that a WeakMap cannot hold, such as a string, and the key that stands for it. @type {{ value: unknown } | undefined} */
+  #primitive;
   /** The asynchronous calls that are not slow yet, oldest first. @type {Set<PendingCall>} */
   #pending = new Set();
+  /** @type {PendingCall | undefined} */
+  #newest;
   /** All calls share one timer, which is never cleared, so that a call stays cheap. */
   #hasTimer = false;
 
@@ -54,7 +58,18 @@ export class TrackedFunctions {
 
   /** Returns the name of the tracked function that threw an error, if any. @param {unknown} error */
   sourceOf(error) {
-    return this.#sources.get(Object(error))?.name;
+    return this.#sources.get(this.#keyOf(error))?.name;
+  }
+
+  /** The name of the newest asynchronous call, unless that has ended. */
+  get unfinished() {
+    const call = this.#newest;
+    return call && cleanName(call.name);
+  }
+
+  /** @param {unknown} error @returns {object} */
+  #keyOf(error) {
+    return this.#primitive && Object.is(this.#primitive.value, error) ? this.#primitive : Object(error);
   }
 
   /** @param {string} name @param {number} serial @param {Promise<unknown>} promise @param {IsRefusal} [isRefusal] */
@@ -62,6 +77,7 @@ export class TrackedFunctions {
     /** @type {PendingCall} */
     const call = { name, since: performance.now() };
     this.#pending.add(call);
+    this.#newest = call;
     if (!this.#hasTimer) this.#checkAfter(SLOW_MS);
 
     return promise.then((value) => {
@@ -78,6 +94,7 @@ export class TrackedFunctions {
   /** @param {PendingCall} call */
   #settled(call) {
     this.#pending.delete(call);
+    if (this.#newest === call) this.#newest = undefined;
     call.endStall?.();
   }
 
@@ -89,11 +106,12 @@ export class TrackedFunctions {
   /** @param {string} name @param {number} serial @param {unknown} error @param {number} [earlier] */
   #failed(name, serial, error, earlier) {
     if (error instanceof CloseError) return; // an intended rejection
-    const isFromNestedCall = (this.#sources.get(Object(error))?.serial ?? 0) > serial;
+    if (this.#keyOf(error) !== this.#primitive && Object(error) !== error) this.#primitive = { value: error };
+    const isFromNestedCall = (this.#sources.get(this.#keyOf(error))?.serial ?? 0) > serial;
     if (isFromNestedCall) return;
 
     const source = { name: cleanName(name), serial };
-    this.#sources.set(Object(error), source);
+    this.#sources.set(this.#keyOf(error), source);
     this.#streaks.failed(source.name, earlier);
   }
 

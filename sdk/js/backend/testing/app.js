@@ -5,7 +5,7 @@ import { checkInteger, checkKeys, checkRegion, checkText } from "../checks.js";
 import { TOKEN_SECONDS, fetchRoom, roomURL } from "../requests/fetch.js";
 import { ACTION_HEADER, TestBackend, memoryBucket } from "./backend.js";
 import { Journal, quote } from "./journal.js";
-import { HOST, awaitNoTunnel, sharedNode } from "./node.js";
+import { HOST, awaitNoTunnel, checkBackend, sharedNode } from "./node.js";
 import { DECODERS, Player, Roster } from "./player.js";
 import { PostWatch } from "./posts.js";
 import { checkDate, checkTimersForStart, mockTimersUndo } from "./timers.js";
@@ -292,6 +292,20 @@ export class TestApp {
     if (loaded.signal.aborted) await this.#journal.until(`room ${quote(room)} to leave`, () => backend.released.has(loaded));
     else await this.do(room, () => {});
     return ticks;
+  }
+
+  /**
+   * Dry-runs a copy of a stored room as a rollout does, and returns the tracked functions or else the handlers that have failed. It rejects
+   * if the store lacks the room, or if the room is loaded and has no handler `dryRun`.
+   * @param {string} room
+   */
+  async dryRun(room) {
+    this.#stage.checkOpen();
+    const checked = checkBackend(this.#stage.ports, appOf(this.access.secret), { room, dryRun: true });
+    const { outcome, failures = [] } = await this.#journal.result(`the dry run of room ${quote(room)}`, checked);
+    if (outcome === "running" || outcome === "leaving") throw new Error(`dry run: room ${quote(room)} is loaded; add the handler dryRun`);
+    if (outcome === "nothing" || outcome === "unreadable") throw new Error(`dry run: cannot read room ${quote(room)} from the store; create it first`);
+    return failures.map((failure) => failure.function ?? failure.handler);
   }
 
   /**

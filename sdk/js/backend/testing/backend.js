@@ -241,6 +241,7 @@ export class TestBackend {
 
   /** Adds a room to the PostWatch, and under `manualTicks` gives it GameLoops. Call it before any handler gets it. @param {Room} room */
   #watch(room) {
+    if (room.epoch === 0n) return; // a dry run steps its copy's ticks, and sends no posts
     if (!this.#crashed) this.#posts.rooms.add(room);
     if (this.#manualTicks && !this.loops.has(room)) this.loops.set(room, new GameLoops(room));
   }

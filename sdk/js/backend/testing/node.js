@@ -1,6 +1,7 @@
 // Starts the node that all tests of a process share, and asks it about an app's backends. Each test has its own app on it.
 
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -60,10 +61,31 @@ async function startNode() {
  */
 export async function awaitNoTunnel(ports, app) {
   for (;;) {
-    const response = await fetch(`http://${HOST}:${ports.admin}/v1/backends?app=${app}`);
-    if (!response.ok) throw new Error(`list the node's backends: status ${response.status}`);
-    const { backends } = /** @type {{ backends?: { connected: boolean }[] }} */ (await response.json());
-    if (!backends?.some((backend) => backend.connected)) return;
+    if (!await connectedBackend(ports, app)) return;
     await realSleep(POLL_MS);
+  }
+}
+
+/** @param {Ports} ports @param {string} app */
+async function connectedBackend(ports, app) {
+  const response = await fetch(`http://${HOST}:${ports.admin}/v1/backends?app=${app}`);
+  if (!response.ok) throw new Error(`list the node's backends: status ${response.status}`);
+  const { backends } = /** @type {{ backends?: { backend: number, connected: boolean }[] }} */ (await response.json());
+  return backends?.find((backend) => backend.connected);
+}
+
+/**
+ * Runs one of a rollout's checks on an app's connected backend, and waits for the result. admin/checks.go describes both objects.
+ * @param {Ports} ports @param {string} app @param {object} request
+ * @returns {Promise<{ outcome: string, failedHandler?: string, failures?: { handler: string, function?: string }[] }>}
+ */
+export async function checkBackend(ports, app, request) {
+  const backend = await connectedBackend(ports, app);
+  const init = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ id: randomInt(2 ** 47), ...request }) };
+  for (;;) {
+    const response = await fetch(`http://${HOST}:${ports.admin}/v1/backends/${backend?.backend}/check`, init);
+    if (!response.ok) throw new Error(`check the backend: status ${response.status}: ${await response.text()}`);
+    const result = await response.json();
+    if (result.outcome !== "pending") return result;
   }
 }
