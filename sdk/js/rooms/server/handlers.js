@@ -4,11 +4,13 @@ import { Alarm } from "./alarm.js";
 import { answer } from "./ask.js";
 import { recordBuiltins } from "./builtins.js";
 import { receiveMessage } from "./calls.js";
-import { Host } from "./host.js";
+import { DryRun, checkDryRunOption } from "./dry-run.js";
+import { Host, isCopy } from "./host.js";
 import { Kind } from "./kind.js";
 import { receiveFailure, receivePost } from "./posts.js";
 import { Presence } from "./presence.js";
 import { Reporter } from "./reporter.js";
+import { whileLoading } from "./run.js";
 /** @import { Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
 /** @import { Settings } from "./host.js" */
@@ -25,6 +27,8 @@ import { Reporter } from "./reporter.js";
  * @typedef {object} TypedOptions
  * @property {number} [functionTimeout] the milliseconds after which an async function fails, and changes nothing. There is no limit by default
  * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker
+ * @property {readonly ("join" | "tick")[]} [dryRun] the functions that a rollout also runs on its copy of a room, besides the constructor,
+ *   `migrate` and `view`. List those that have no outside effects, or that skip them if `isDryRun()` is true
  */
 
 /** The longest delay of a timer. */
@@ -39,11 +43,12 @@ const REJOIN_WAIT_MS = 10_000;
  *   and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity, log = console, functionTimeout, onError } = {}) {
+export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity, log = console, functionTimeout, onError, dryRun = [] } = {}) {
   if (functionTimeout !== undefined && !(typeof functionTimeout === "number" && functionTimeout >= 1 && functionTimeout <= MAX_TIMEOUT_MS)) {
     throw new RangeError(`invalid functionTimeout ${functionTimeout}: use 1 to ${MAX_TIMEOUT_MS} milliseconds, or omit it for no limit`);
   }
   if (onError !== undefined && typeof onError !== "function") throw new TypeError("invalid onError: pass a function (error, context) => …");
+  checkDryRunOption(dryRun);
   if (releaseAfter <= rejoinWait) throw new RangeError(`releaseAfter must exceed the rejoinWait of ${rejoinWait} ms, or users who leave during a crash stay online`);
   if (typeof rooms !== "object" || !rooms) throw new TypeError("missing rooms: pass an object with a class for each kind, such as { lobby: Lobby }");
 
@@ -56,7 +61,7 @@ export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = 
   }
 
   recordBuiltins();
-  const settings = { rejoinWait, functionTimeout, reporter: new Reporter(log, onError) };
+  const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], reporter: new Reporter(log, onError) };
   const typed = [...names].map(([Class, name]) => [name, handlersOfKind(new Kind(name, Class, names), settings)]);
   return { kinds: { ...rooms, ...Object.fromEntries(typed) } };
 }
@@ -67,7 +72,8 @@ function handlersOfKind(kind, settings) {
     create() {
       throw new CloseError(REFUSED, `a typed room has a name; join "${kind.name}:ID"`);
     },
-    load: (room) => load(kind, room, settings),
+    load: (room) => whileLoading(isCopy(room), () => load(kind, room, settings)),
+    dryRun: ({ data }) => new DryRun(data.host).run(settings.dryRun.includes("join")),
     save: ({ data }) => data.host.record.encode(),
     join: ({ data }, session) => data.presence.join(session),
     leave: ({ data }, session) => data.presence.leave(session),
@@ -100,5 +106,8 @@ function load(kind, room, settings) {
   const host = new Host(kind, room, id, settings), { record, instance } = host;
   room.data = { host, presence: new Presence(host, settings.rejoinWait), alarm: new Alarm(host) };
   if (!kind.tickEvery) return;
-  room.every(kind.tickEvery, (elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed) }));
+
+  const tick = (/** @type {number} */ elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed) });
+  if (!host.isCopy) room.every(kind.tickEvery, tick);
+  else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => tick(elapsed)));
 }

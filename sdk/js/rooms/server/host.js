@@ -25,7 +25,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {Moment} [moment] what a read-only function sees instead of the current room
  */
 /** A function to run. `create` and the names in WITHOUT_CALLER have rules of their own. @typedef {Invocation & Action} Step */
-/** @typedef {{ rejoinWait: number, functionTimeout?: number, reporter: Reporter }} Settings */
+/** @typedef {{ rejoinWait: number, functionTimeout?: number, dryRun: readonly ("join" | "tick")[], reporter: Reporter }} Settings */
 
 /** The size limit of a call's result as JSON, in bytes, because results are saved. The answer to an `ask` is not saved, and is exempt. */
 const MAX_RESULT = 32 << 10;
@@ -35,8 +35,13 @@ const WITHOUT_CALLER = ["leave", "alarm", "tick", "postFailed"];
 /** How long a deleted room waits for its pages to fetch their last replies and leave. Its alarm then removes it from the store. */
 const LAST_REPLIES_MS = 10_000;
 
+/** Reports whether a room is a copy that a rollout tests. @param {Room} room */
+export const isCopy = (room) => room.epoch === 0n;
+
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export class Host {
+  /** Set when a function uses `this.sessions`. A dry run resets and reads it, because a copy has no sessions. */
+  hasReadSessions = false;
   #surroundings;
   #timeout;
   #hasReportedLateUse = false;
@@ -48,12 +53,17 @@ export class Host {
   constructor(kind, room, id, { functionTimeout, reporter }) {
     this.kind = kind;
     this.room = room;
+    this.isCopy = isCopy(room);
     this.#timeout = functionTimeout;
     /** @type {Surroundings} */
     this.#surroundings = {
+      isCopy: this.isCopy,
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfEvent: (event) => this.instance.eventNames.get(event) ?? "",
-      sessions: () => room.sessions,
+      sessions: () => {
+        this.hasReadSessions = true;
+        return room.sessions;
+      },
       ask: (target, question, run) => askRoom(this, target, question, run),
       warn: (name, topic, text) => reporter.warn(`${kind.name}.${name}`, topic, text),
       runAfterEnd: (ended) => this.#runAfterEnd(ended),
@@ -63,14 +73,14 @@ export class Host {
     this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.#surroundings));
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
     storeOnceCreated(this);
-    this.publisher = new Publisher(room, this.#moment, { version: kind.version, life: this.record.life }, {
+    this.publisher = new Publisher(room, this.moment, { version: kind.version, life: this.record.life }, {
       viewerOf: (moment) => (session, before) => this.#viewOf(moment, callerOf(session), before),
       watch: (showAll) => this.#watchViews(showAll),
     }, kind.isOptimistic);
   }
 
   /** @returns {Moment} */
-  get #moment() {
+  get moment() {
     const { state, online, phase } = this.record;
     return { state, online, phase, alarmAt: phase === "deleted" ? null : this.room.alarm }; // the alarm of a deleted room is not the game's
   }
@@ -103,17 +113,24 @@ export class Host {
 
   /** Publishes the room's current state to its pages. @param {Omit<Change, "moment">} [extra] */
   publish(extra) {
-    this.publisher.add({ moment: this.#moment, ...extra });
+    this.publisher.add({ moment: this.moment, ...extra });
   }
 
   /**
    * Reports an error by throwing it inside `room.do`, where the SDK catches it, so that the log, a rollout and the test kit learn of it.
    * @param {unknown} error
+   * @param {string} [source] the function to blame, such as "match.join", for an error that no function has thrown
    */
-  report(error) {
-    void this.room.do(() => {
+  report(error, source) {
+    const fail = () => {
       throw error;
-    });
+    };
+    void this.room.do(source ? () => this.room.track(source, fail) : fail);
+  }
+
+  /** Computes a user's view and discards it. @param {Moment} moment @param {Caller} viewer */
+  tryView(moment, viewer) {
+    this.#attempt("view", () => this.#viewOf(moment, viewer, undefined));
   }
 
   /**
@@ -121,7 +138,7 @@ export class Host {
    * @param {Step} step @returns {Outcome | Promise<Outcome>}
    */
   #execute(step) {
-    const { name, action, moment = this.#moment, online = moment.online, access } = step;
+    const { name, action, moment = this.moment, online = moment.online, access } = step;
     const run = new Run(this.#surroundings, online === moment.online ? moment : { ...moment, online }, step);
     if (access === "read") run.builtins.arm(); // its state has no guard
 
@@ -195,7 +212,7 @@ export class Host {
    * @param {Run} run @param {unknown} result
    */
   #apply(run, result) {
-    const { room, record } = this, before = this.#moment, state = run.finishState();
+    const { room, record } = this, before = this.moment, state = run.finishState();
     if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
       throw new RangeError("the result exceeds the limit of 32 KiB; show large data in the view");
     }
@@ -237,10 +254,11 @@ export class Host {
    */
   #runAfterEnd(ended) {
     if (!this.#hasReportedLateUse && !ended?.hasTimedOut) {
-      this.report(new LateUseError(this.kind.name, ended));
+      const error = new LateUseError(this.kind.name, ended);
+      this.report(error, error.source.function);
       this.#hasReportedLateUse = true;
     }
-    const run = new Run(this.#surroundings, this.#moment, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
+    const run = new Run(this.#surroundings, this.moment, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
     run.end();
     return run;
   }

@@ -68,5 +68,5 @@ export async function receiveFailure(host, { target, data, reason, detail }) {
 
 /** @param {Host} host @param {string} failure */
 function reportLost(host, failure) {
-  host.report(new Error(`a post has failed, and its sender is deleted: ${failure.slice(0, MAX_LOGGED)}`));
+  host.report(new Error(`a post has failed, and its sender is deleted: ${failure.slice(0, MAX_LOGGED)}`), `${host.kind.name}.postFailed`);
 }

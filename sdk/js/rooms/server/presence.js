@@ -20,7 +20,7 @@ export class Presence {
   constructor(host, rejoinWait) {
     this.#host = host;
     this.#absent = new Set(host.record.online);
-    if (this.#absent.size) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
+    if (this.#absent.size && !host.isCopy) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
   }
 
   /**

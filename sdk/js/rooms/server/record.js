@@ -31,6 +31,11 @@ import { isolatedCopy } from "./run.js";
 
 /** Runs a function of the game under its name. @typedef {<T>(name: string, action: () => T) => T} Attempt */
 
+const ADVICE = {
+  migrate: "add migrate(saved, version)",
+  migrateBack: "deploy the later release, or add migrateBack(saved, version) to this one and deploy it again, which also works after a failed release",
+};
+
 const FORMAT = 1;
 const START = Buffer.from('{"typedRoom":');
 
@@ -45,7 +50,7 @@ export class RoomRecord {
    * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
    */
   constructor(kind, { object, firstState }, content, attempt) {
-    const first = isolatedCopy(firstState, "state"); // rooms must neither share nor freeze a constant
+    const first = attempt("constructor", () => isolatedCopy(firstState, "state")); // rooms must neither share nor freeze a constant
     this.#version = kind.version;
     this.#fields = isRecord(first) ? Object.keys(first) : [];
 
@@ -56,6 +61,7 @@ export class RoomRecord {
     if (saved.typedRoom > FORMAT) throw new Error("a later version of @trunkline/rooms has saved the room; deploy that version");
 
     this.life = saved.life;
+    this.isMigrated = saved.version !== kind.version;
     /** @type {Phase} */
     this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
     this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object, attempt), first, saved.fields) : first);
@@ -88,7 +94,7 @@ function migrate({ state, version }, kind, object, attempt) {
   const name = version < kind.version ? "migrate" : "migrateBack", convert = object[name];
 
   return attempt(name, () => {
-    if (!convert) throw new Error(`${versions}; ${name === "migrate" ? "" : "deploy the later release, or "}add ${name}(saved, version)`);
+    if (!convert) throw new Error(`${versions}; ${ADVICE[name]}`);
     const migrated = convert.call(object, state, version);
     if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
     return isolatedCopy(migrated, "state");

@@ -6,6 +6,7 @@
 export { Refusal } from "../shared/errors.js";
 export { handlersOf } from "./handlers.js";
 export { Room, call, caller, copy, event, refuse } from "./room.js";
+export { isDryRun } from "./run.js";
 export { serve } from "./serve.js";
 
 /** @typedef {import("../shared/types.js").Definition} Definition */

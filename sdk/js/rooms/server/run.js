@@ -24,6 +24,7 @@ import { originalOf } from "./loans.js";
 /**
  * What a function can reach besides the room's Moment: the names of rooms and events, the sessions, `ask`, and a run for late code.
  * @typedef {object} Surroundings
+ * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(event: object) => string} nameOfEvent
  * @property {() => Session[]} sessions
@@ -36,12 +37,30 @@ import { originalOf } from "./loans.js";
 const FROZEN = /read.?only|not extensible|delete property|deleteProperty/;
 
 /**
- * Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run.
- * @type {AsyncLocalStorage<Run>}
+ * Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run. A constructor and a
+ * migration have no Run, and get `isDryRun` instead. A second storage would slow down every promise before Node 24.
+ * @type {AsyncLocalStorage<Run | boolean>}
  */
 const runs = new AsyncLocalStorage();
 /** @type {WeakMap<object, Surroundings>} */
 const adopted = new WeakMap();
+
+function storedRun() {
+  const run = runs.getStore();
+  return typeof run === "object" ? run : undefined;
+}
+
+/** Runs the load of a room, or of its copy in a dry run. @template T @param {boolean} isCopy @param {() => T} load */
+export const whileLoading = (isCopy, load) => runs.run(isCopy, load);
+
+/**
+ * Reports whether the calling code runs in a dry run, in which a rollout tests a copy of a room. The copy's state, posts, events and alarm
+ * are discarded, so use it to skip other effects, such as a write to your own database. It is false outside a room's code.
+ * @returns {boolean}
+ */
+export function isDryRun() {
+  return storedRun()?.surroundings.isCopy ?? runs.getStore() === true;
+}
 
 /** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
@@ -52,7 +71,7 @@ export const adopt = (member, surroundings) => void adopted.set(member, surround
  * @param {object} member
  */
 export function runOf(member) {
-  const surroundings = adopted.get(member), run = runs.getStore();
+  const surroundings = adopted.get(member), run = storedRun();
   if (!surroundings) throw new Error("this works only in the functions of a room that Trunkline has loaded; a field's first value may use only this.id");
   if (run?.surroundings !== surroundings) return surroundings.runAfterEnd();
   return run.hasEnded ? surroundings.runAfterEnd(run) : run;
@@ -60,7 +79,7 @@ export function runOf(member) {
 
 /** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
 export function currentRun() {
-  const run = runs.getStore();
+  const run = storedRun();
   return run?.hasEnded ? run.surroundings.runAfterEnd(run) : run;
 }
 
@@ -69,7 +88,7 @@ export const callerOf = ({ user, name, info }) => ({ user, name, region: info.re
 
 /** @param {string} code */
 export function noteRefusal(code) {
-  const run = runs.getStore();
+  const run = storedRun();
   if (run) run.refusedWith = code;
 }
 
@@ -78,7 +97,7 @@ export function noteRefusal(code) {
  * @param {unknown} value @param {string} name @returns {any}
  */
 export function isolatedCopy(value, name) {
-  const run = runs.getStore(), contentOf = run ? run.contentOf.bind(run) : originalOf;
+  const run = storedRun(), contentOf = run ? run.contentOf.bind(run) : originalOf;
   return value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name), (_, part) => typeof part === "object" ? contentOf(part) : part));
 }
 

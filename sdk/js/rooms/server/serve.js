@@ -18,8 +18,8 @@ const RELEASE_AFTER_MS = 30_000;
  * @returns {Backend}
  */
 export function serve(rooms, options = {}) {
-  const { functionTimeout, onError, ...others } = options, completed = complete(others);
-  const backend = serveHandlers(completed, handlersOf(rooms, { ...completed, functionTimeout, onError }));
+  const { functionTimeout, onError, dryRun, ...others } = options, completed = complete(others);
+  const backend = serveHandlers(completed, handlersOf(rooms, { ...completed, functionTimeout, onError, dryRun }));
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
   return backend;
 }

@@ -30,8 +30,8 @@ const FAILED = 1011;
  */
 export async function startGame(t, rooms, options = {}) {
   const release = new Release(rooms, options.allowFailures ?? false), timeout = options.timeout ?? TIMEOUT_MS;
-  const { functionTimeout, onError, ...others } = options;
-  const app = await startApp(t, () => release.handlers({ ...others, functionTimeout, onError }), { manualTicks: true, ...others, timeout });
+  const { functionTimeout, onError, dryRun, ...others } = options;
+  const app = await startApp(t, () => release.handlers({ ...others, functionTimeout, onError, dryRun }), { manualTicks: true, ...others, timeout });
   return new TestGame(app, release, timeout);
 }
 
@@ -206,6 +206,14 @@ export class TestGame {
    */
   async tick(kind, id = "", count = 1) {
     await this.#finish("the ticks", this.app.tick(nameOf(kind, id), count));
+  }
+
+  /**
+   * Dry-runs a copy of a stored room as a rollout does, and returns the functions that have failed, such as ["match.view"].
+   * @param {keyof R & string} kind @param {string} [id]
+   */
+  dryRun(kind, id = "") {
+    return this.app.dryRun(nameOf(kind, id));
   }
 
   /**
