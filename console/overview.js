@@ -119,7 +119,7 @@ function backendCard(backend) {
     live.nodes.length > 1 && backend.nodeId && `at ${backend.nodeId} (${backend.region})`,
     backend.rttMillis && `round trip ${formatRoundTrip(backend.rttMillis)}`,
     backend.version && `version ${backend.version}`,
-    backend.draining && "draining",
+    backend.draining && (backend.standby ? "standby" : "draining"),
   ];
   return h("div.backend",
     h("div.row",

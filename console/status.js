@@ -7,7 +7,7 @@ import { h } from "./dom.js";
  *   appId: string, room: string, name?: string, status: string, sessions: number, crash?: { action: string },
  *   waiting?: { text: string, function?: string }, failing?: { step: string, time: string, function?: string }, cause?: string,
  * }} Room
- * @typedef {{ appId: string, backendName: string, nodeId: string, draining: boolean, health?: string, otherStore?: boolean }} Backend
+ * @typedef {{ appId: string, backendName: string, nodeId: string, draining: boolean, standby?: boolean, health?: string, otherStore?: boolean }} Backend
  */
 
 /** Reports whether a room's backend has failed, or has shut down while players still need the room. @param {Room} room */
@@ -50,5 +50,5 @@ export function backendProblem({ nodeId, draining, health, otherStore }) {
 /** @param {Backend} backend */
 export function backendStatus(backend) {
   if (backendProblem(backend)) return h("span.dot.bad", backendProblem(backend));
-  return backend.draining ? h("span.dot", "draining") : h("span.dot.good", "attached");
+  return backend.draining ? h("span.dot", backend.standby ? "standby" : "draining") : h("span.dot.good", "attached");
 }

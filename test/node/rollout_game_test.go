@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,6 +41,8 @@ type release struct {
 	Fault      string
 	Room       string // the only one with the fault, or empty
 	LoadMillis int
+
+	ctx context.Context // stops a backend in Go; may be nil
 }
 
 func (rel release) has(r *sdk.Room, fault string) bool {
@@ -92,7 +95,7 @@ func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
 }
 
 func (rel release) startInGo(t *testing.T) {
-	ctx, crash := context.WithCancel(t.Context())
+	ctx, crash := context.WithCancel(cmp.Or(rel.ctx, t.Context()))
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{rel.Node}, Plain: true, Secret: sdk.Secret(rel.Secret), BackendName: rel.Name, Version: rel.Version,
 		Store: store.Dir(rel.Store), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
@@ -211,12 +214,14 @@ func (g *game) join(room, version string) *counter {
 }
 
 // rest leaves a room in the store that runs nowhere.
-func (g *game) rest(room string) {
+func (g *game) rest(room string) { g.restWith(room, "7") }
+
+func (g *game) restWith(room, content string) {
 	g.t.Helper()
 	id := g.roomID(room)
 	w, _, err := store.Open(g.t.Context(), store.Dir(g.store), id, 1)
 	harness.Check(g.t, err)
-	harness.Check(g.t, w.Commit(g.t.Context(), store.State{Content: []byte("7"), Name: room}))
+	harness.Check(g.t, w.Commit(g.t.Context(), store.State{Content: []byte(content), Name: room}))
 }
 
 func (g *game) roomID(name string) wire.RoomID {

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -46,7 +48,7 @@ func TestARolloutBringsTheRoomsBackFromABadRelease(t *testing.T) {
 			g.attach(release{Name: "old"})
 			g.join("room 1", "")
 			g.attach(release{Name: "new", Fault: fault})
-			report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.Watch = 2 * time.Second })
+			report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.Watch, cfg.SkipRunningCopies = 2*time.Second, true })
 			g.expectFailure(report, err, handler, "room 1")
 		})
 	}
@@ -72,7 +74,7 @@ func TestARolloutBringsTheRoomsBackFromABadRelease(t *testing.T) {
 		harness.WaitFor(g.t, "the player to leave", func() bool { return g.nodes[0].Backends(g.app)["old"].Sessions == 3 })
 		g.attach(release{Name: "new", Fault: "load", Room: "empty room"})
 
-		report, err := g.rollOut(g.t.Context(), nil)
+		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.SkipRunningCopies = true })
 		g.expectFailure(report, err, "load", "empty room")
 		if report.Moved != 3 {
 			g.t.Errorf("%d rooms had passed, want 3", report.Moved)
@@ -99,6 +101,62 @@ func TestARolloutBringsTheRoomsBackFromABadRelease(t *testing.T) {
 				epoch := g.nodes[0].Rooms(g.app)[id].Epoch
 				first.SendText(g.t, "fail")
 				harness.WaitFor(g.t, "the room to fail", func() bool { return g.nodes[0].Rooms(g.app)[id].Epoch != epoch })
+			})(cfg)
+		})
+		g.expectFailure(report, err, "message", "room 1")
+	})
+}
+
+func TestARolloutTriesEveryRunningRoomBeforeTheFirstMove(t *testing.T) {
+	nodes := startRolloutCluster(t)
+	for _, fault := range []string{"load", "tick", "save"} {
+		forEachSDK(t, nodes, fault, func(g *game) {
+			g.attach(release{Name: "old"})
+			for i := range 5 {
+				g.join(fmt.Sprint("room ", i), "")
+			}
+			before := g.nodes[0].Rooms(g.app)
+			g.attach(release{Name: "new", Fault: fault, Room: "room 4"})
+
+			report, err := g.rollOut(g.t.Context(), nil)
+			g.expectFailure(report, err, failingHandlers[fault], "room 4")
+			for id, room := range g.nodes[0].Rooms(g.app) {
+				if room.Epoch != before[id].Epoch {
+					g.t.Errorf("room %s has moved", room.Name)
+				}
+			}
+			if !report.Failure.DryRun || g.nodes[0].Backends(g.app)["new"].Standby {
+				g.t.Errorf("got %v, want a failed dry run, after which the release is no last resort", err)
+			}
+		})
+	}
+}
+
+func TestARolloutWatchesNewRoomsAndEachFunction(t *testing.T) {
+	nodes := startRolloutCluster(t)
+	forEachSDK(t, nodes, "a room that starts after the switch", func(g *game) {
+		g.attach(release{Name: "old"})
+		g.attach(release{Name: "new", Fault: "join"})
+		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) {
+			cfg.Watch = time.Minute
+			onProgress("watching new rooms", func() { g.app.Connect(g.t, g.clientOf("new room", "")) })(cfg)
+		})
+		g.expectFailure(report, err, "join", "new room")
+	})
+
+	inGo(t, nodes, "a room in which something else already fails", func(g *game) {
+		g.attach(release{Name: "old", Fault: "survived"})
+		p := g.join("room 1", "")
+		g.players = nil // the test does not count the message that fails
+		g.attach(release{Name: "new", Fault: "survived"})
+		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) {
+			cfg.Watch = time.Minute
+			onProgress("moving the remaining", func() {
+				harness.Go(g.t, func(ctx context.Context) {
+					for chans.Sleep(ctx, 50*time.Millisecond) && g.nodes[0].Backends(g.app)["new"].Rooms == 0 {
+					}
+					p.SendText(g.t, "fail")
+				})
 			})(cfg)
 		})
 		g.expectFailure(report, err, "message", "room 1")

@@ -227,7 +227,7 @@ func drainUnlisted(f *fleet) {
 	var list admin.BackendList
 	_ = f.hosts[0].query(&list, "backends")
 	for _, b := range list.Backends {
-		if b.App == appID && !f.isListed(b) && !b.Draining {
+		if b.App == appID && !f.isListed(b) && (!b.Draining || b.Standby) {
 			f.say("Draining backend %q, whose host is not listed", b.BackendName)
 			_ = f.hosts[0].call("trunkline", "drain", "--kind", "backend", "--app", appID, b.BackendName)
 		}

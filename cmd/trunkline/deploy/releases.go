@@ -88,16 +88,6 @@ func (r *releases) release(b build, wanted map[*host]envFile) error {
 		}
 	}
 
-	// The backends of an interrupted deploy would count as old ones, and excuse the same failures in this release.
-	if r.live != "" && !r.force && r.hasUnfinishedRelease() {
-		r.say("Returning to release %s after an unfinished deploy", r.live)
-		if err := r.switchTo(r.live); errors.Is(err, errDisconnected) {
-			return err
-		} else if err != nil {
-			r.say("Warning: %v", err)
-		}
-	}
-
 	name := r.nextName(time.Now())
 	r.say("Uploading release %s", name)
 	err := r.each(func(h *host) error {
@@ -160,7 +150,8 @@ func (r *releases) switchTo(name string) error {
 	if r.live != "" && name != r.live {
 		// The live release serves during the rollout and after a failure. If it cannot start, the new one may be its fix.
 		_ = r.each(func(h *host) error { return h.call("start_backend", r.live, h.nodeID, liveWait) })
-		if !r.force {
+		// A cluster that is too old for standby drains the backends as soon as they have connected.
+		if !r.force && r.putOnStandby(name) != nil {
 			drained = "drained"
 		}
 	}
@@ -189,13 +180,33 @@ func (r *releases) switchTo(name string) error {
 	return nil
 }
 
+// putOnStandby keeps a release's backends on standby, even before they connect and after a restart. The cluster has one list of such names,
+// so it repeats those of earlier releases that wait on standby.
+func (r *releases) putOnStandby(name string) error {
+	_, others, err := r.backendsOf(name)
+	if err != nil {
+		return err
+	}
+	command := []string{"trunkline", "rollout", "--prepare", "--app", appID}
+	for _, h := range r.hosts {
+		command = append(command, name+"-"+h.nodeID)
+	}
+	for _, b := range others {
+		if b.Standby && releaseOf(b.BackendName) != r.live && r.isListed(b) {
+			command = append(command, b.BackendName)
+		}
+	}
+	_, err = r.hosts[0].run(command...)
+	return err
+}
+
 // handOver gives all rooms to a release's backends. It returns the releases that rooms still need for their version.
 func (r *releases) handOver(name string, mayRetry bool) (keep []string, err error) {
 	own, others, err := r.backendsOf(name)
 	if err != nil {
 		return nil, err
 	}
-	isInUse := func(b admin.Backend) bool { return !b.Draining || b.Rooms > 0 }
+	isInUse := func(b admin.Backend) bool { return !b.Draining || b.Rooms > 0 || b.Standby } // a standby may be needed for stored rooms
 	if r.force || name == r.live && !slices.ContainsFunc(others, isInUse) {
 		return nil, r.open(own)
 	}
@@ -219,7 +230,7 @@ func (r *releases) handOver(name string, mayRetry bool) (keep []string, err erro
 		if _, left, err := r.backendsOf(name); err == nil && mayRetry && len(left) < len(others) && hasNotBegun {
 			return r.handOver(name, false)
 		}
-		return nil, r.fail(name, report)
+		return nil, r.fail(name, report, status == "1" || status == "2")
 	}
 	for _, left := range report.Left {
 		r.say("  %s", left)
@@ -262,8 +273,8 @@ func (r *releases) open(backends []admin.Backend) error {
 	return errors.Join(errs...)
 }
 
-// fail cleans up after a failed rollout. The release's backends stop only if others can serve all rooms.
-func (r *releases) fail(name string, report rollout.Report) error {
+// fail cleans up after a failed rollout. The release's backends stop only if it is undone or has not begun, and other backends remain.
+func (r *releases) fail(name string, report rollout.Report, isUndone bool) error {
 	if report.Failure != nil {
 		if h := r.withNode(strings.TrimPrefix(report.Failure.BackendName, name+"-")); h != nil {
 			_, _ = h.stream(func(line string) { r.say("  %s: %s", h, line) }, "show_log", name)
@@ -274,12 +285,17 @@ func (r *releases) fail(name string, report rollout.Report) error {
 	if err != nil {
 		return err
 	}
-	if len(report.Needed) > 0 || len(others) == 0 {
+	hasOpenOthers := slices.ContainsFunc(others, func(b admin.Backend) bool { return !b.Draining })
+	if !isUndone || len(others) == 0 {
+		var opened error
+		if !hasOpenOthers || r.putOnStandby(name) != nil {
+			opened = r.open(own)
+		}
 		enabled := r.each(func(h *host) error { return h.call("systemctl", "enable", "--quiet", "game@"+name) })
-		return errors.Join(r.open(own), enabled, fmt.Errorf("release %s failed, but its backends keep running, because no others can serve all rooms. "+
+		return errors.Join(opened, enabled, fmt.Errorf("release %s failed, but its backends keep running, because no others can serve all rooms. "+
 			"The web client is unchanged. Deploy a fix, or repeat the command with --force", name))
 	}
-	if !slices.ContainsFunc(others, func(b admin.Backend) bool { return !b.Draining }) {
+	if !hasOpenOthers && name != r.live {
 		if err := r.open(others); err != nil {
 			return err
 		}

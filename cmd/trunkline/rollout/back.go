@@ -26,6 +26,10 @@ func (r *rollout) undo(ctx context.Context, cause error, report *Report) error {
 		return NotUndoneError{fmt.Errorf("%w. The app had no other backend, so the new ones still take rooms", cause)}
 	}
 
+	if r.fleet.hasSwitchedBefore() { // the standby side may be a release that has failed
+		return NotUndoneError{fmt.Errorf("%w. The new backends were already serving, and still do. To go back, roll out to the old ones", cause)}
+	}
+
 	r.Progress(fmt.Sprintf("%v; bringing the rooms back", cause))
 	rejected, stuck, err := r.bringBack(ctx)
 	report.Left = append(append([]LeftRoom{}, rejected...), stuck...)

@@ -51,6 +51,9 @@ func (j *judge) weigh(ctx context.Context, failure *Failure) error {
 	}
 
 	isOld, err := j.failsOnOld(ctx, failure)
+	if isOld && failure.Handler == "load" {
+		isOld = !j.baseline.loadsOnStandby(ctx, failure.Room)
+	}
 	if err != nil {
 		// The old backends could not be asked, so nothing excuses the room's failure, and that failure is what ends the rollout.
 		return cmp.Or(ctx.Err(), error(failure))

@@ -1,0 +1,146 @@
+//go:build e2e
+
+package node
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+// visit connects a player to a room, and expects a backend to count its first message as the given one.
+func (g *game) visit(room, backend string, count int) *counter {
+	g.t.Helper()
+	p := &counter{room: room, count: count - 1, Client: g.app.Connect(g.t, g.clientOf(room, ""))}
+	g.expectBackend(p, backend)
+	return p
+}
+
+// failAfterMigration interrupts a rollout once the new backend has saved a room in a format that the old one cannot load.
+func (g *game) failAfterMigration() *counter {
+	g.t.Helper()
+	g.attach(release{Name: "old"})
+	p := g.join("room 1", "")
+	g.attach(release{Name: "new", Fault: "format"})
+
+	ctx, interrupt := context.WithCancel(g.t.Context())
+	defer interrupt()
+	report, err := g.rollOut(ctx, onProgress("watching new rooms", interrupt))
+	if _, ok := errors.AsType[rollout.NotUndoneError](err); !ok || !slices.Equal(report.Needed, []string{"new"}) {
+		g.t.Fatalf("got %+v and %v, want a new backend that is needed", report, err)
+	}
+	return p
+}
+
+func TestARolloutNeverCausesTheOutage(t *testing.T) {
+	nodes := startRolloutCluster(t)
+
+	inGo(t, nodes, "it fails after a migration", func(g *game) {
+		p := g.failAfterMigration()
+		g.expectBackend(p, "new")
+		g.visit("room 2", "old", 1)
+
+		g.restWith("resting", "+7")
+		g.visit("resting", "new", 8)
+	})
+
+	inGo(t, nodes, "the next release cannot load the migrated room", func(g *game) {
+		p := g.failAfterMigration()
+		g.attach(release{Name: "revert"})
+		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.Backends = []string{"revert"} })
+		if err == nil || report.Failure == nil || report.Failure.Handler != "load" {
+			g.t.Errorf("got %+v and %v, want a failure of the load", report, err)
+		}
+		g.expectBackend(p, "new")
+	})
+
+	inGo(t, nodes, "it is killed, and the old backend exits", func(g *game) {
+		t := g.t
+		ctx, stopOld := context.WithCancel(t.Context())
+		defer stopOld()
+		g.attach(release{Name: "old", ctx: ctx})
+		g.join("room 1", "")
+		g.attach(release{Name: "new"})
+
+		command := exec.Command(harness.Binary(t), "rollout", "new", "--app", g.app.ID, "--watch", "1h", "--admin", nodes[0].Admin)
+		process := harness.Start(t, "rollout", command, nil)
+		harness.WaitFor(t, "the room to move", func() bool { return nodes[0].Backends(g.app)["new"].Rooms == 1 })
+		process.Kill()
+		stopOld()
+		harness.WaitFor(t, "the old backend to exit", func() bool { return nodes[0].Backends(g.app)["old"].ID == 0 })
+
+		g.app.Connect(t, g.clientOf("room 2", ""))
+		harness.WaitWithin(t, time.Minute, "a new room", func() bool { return nodes[0].Backends(g.app)["new"].Rooms == 2 })
+	})
+
+	inGo(t, nodes, "another one overlaps it", func(g *game) {
+		g.attach(release{Name: "old"})
+		p := g.join("room 1", "")
+		g.attach(release{Name: "first"})
+		g.attach(release{Name: "new"})
+
+		var later rollout.Report
+		var laterErr error
+		first, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) {
+			cfg.Backends = []string{"first"}
+			onProgress("watching new rooms", func() { later, laterErr = g.rollOut(g.t.Context(), nil) })(cfg)
+		})
+		if _, ok := errors.AsType[rollout.NotUndoneError](err); !ok || len(first.Old)+len(first.Undone) > 0 {
+			g.t.Errorf("the superseded rollout gave %+v and %v, want an error that lets no backend stop", first, err)
+		}
+		if laterErr != nil || len(later.Old) != 2 {
+			g.t.Errorf("the later rollout gave %+v and %v", later, laterErr)
+		}
+		g.expectBackend(p, "new")
+		g.visit("room 2", "new", 1)
+	})
+}
+
+func TestPreparedBackendsTakeNoRoomBeforeTheRollout(t *testing.T) {
+	g := &game{t: t, nodes: startRolloutCluster(t), app: harness.NewApp("game"), store: t.TempDir(), start: release.startInGo}
+	g.attach(release{Name: "old"})
+	g.join("room 1", "")
+	if out, err := exec.Command(harness.Binary(t), "rollout", "--prepare", "new", "--admin", g.nodes[0].Admin).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	g.attach(release{Name: "new"})
+	g.join("room 2", "") // the emptier backend would get it
+	if b := g.nodes[0].Backends(g.app)["new"]; !b.Standby || b.Rooms > 0 {
+		t.Errorf("got %+v, want an empty backend on standby", b)
+	}
+
+	_, err := g.rollOut(t.Context(), nil)
+	harness.Check(t, err)
+	g.visit("room 3", "new", 1)
+}
+
+// oldCluster is a cluster below the feature level of standby backends.
+type oldCluster struct{ rollout.API }
+
+func (oldCluster) SetRoles(context.Context, string, admin.RolesRequest) (admin.RolesResult, error) {
+	return admin.RolesResult{}, &admin.Failure{Status: admin.NotYet.Status, Code: admin.NotYet.Name}
+}
+
+func TestARolloutDrainsInAClusterWithoutStandby(t *testing.T) {
+	g := &game{t: t, nodes: startRolloutCluster(t), app: harness.NewApp("game"), store: t.TempDir(), start: release.startInGo}
+	g.attach(release{Name: "old"})
+	p := g.join("room 1", "")
+	g.attach(release{Name: "new"})
+
+	_, err := rollout.Run(t.Context(), oldCluster{g.nodes[0].AdminAPI()}, rollout.Config{
+		App: g.app.ID, Backends: []string{"new"}, Watch: time.Millisecond, Timeout: time.Minute, Rate: 100, Progress: func(line string) { t.Log(line) },
+	})
+	harness.Check(t, err)
+	g.expectBackend(p, "new")
+	if backends := g.nodes[0].Backends(g.app); !backends["old"].Draining || backends["old"].Standby || backends["new"].Draining {
+		t.Errorf("got %+v, want only the old backend drained", backends)
+	}
+}
