@@ -60,7 +60,8 @@ type Backend struct {
 	postWatcher stepping.PostWatcher // nil outside the test kit; set like stepper
 	agent       *agenthooks.Hooks    // nil unless an agent runs a process for each room; set like stepper
 
-	isHindered atomic.Bool // the Backend belongs to a rehearsal, whose room has tried a fetch that a copy may not make
+	isCopy     bool        // the Backend belongs to a rehearsal; never changes
+	isHindered atomic.Bool // the rehearsal's room has tried a fetch that a copy may not make
 
 	// These are the backend's parts, such as its rooms and its connector. The type of each part says what guards its fields.
 	roomTable
@@ -71,6 +72,8 @@ type Backend struct {
 	unsavable unsavableRooms
 	retries   retries
 	uploads   uploadBudget
+
+	failureLog failureLog
 
 	lease           lease.Deadline             // handlers start only while it is valid
 	attached        atomic.Pointer[attachment] // nil without a tunnel

@@ -28,8 +28,8 @@ type checkResult struct {
 	body    []byte
 }
 
-// answerCheck carries out a rollout's check, and sends the result to the node. It answers a ping, samples the stored rooms, or checks one
-// room: it commits a room that runs here, and tests any other on a copy. It runs on the tunnel's reader, so it only starts the slow work.
+// answerCheck carries out a rollout's check, and sends the result to the node. It runs on the tunnel's reader, so it only starts the slow
+// work.
 func (att *attachment) answerCheck(q tunnel.AskCheck) {
 	answer := func(result checkResult) {
 		att.sendNotice(tunnel.Checked{Room: q.Room, Number: q.Number, Outcome: result.outcome, Body: result.body})
@@ -52,7 +52,7 @@ func (att *attachment) answerCheck(q tunnel.AskCheck) {
 
 	switch q.Check {
 	case wire.CheckPing:
-		answer(checkResult{})
+		answer(checkResult{body: []byte{wire.PingDryRuns}})
 	case wire.CheckSample:
 		inBackground(att.b.sampleStore)
 	case wire.CheckRoom:
@@ -61,6 +61,10 @@ func (att *attachment) answerCheck(q tunnel.AskCheck) {
 		} else {
 			inBackground(func(ctx context.Context) checkResult { return att.rehearse(ctx, q.Room) })
 		}
+	case wire.CheckDryRun:
+		inBackground(func(ctx context.Context) checkResult { return att.dryRun(ctx, q.Room) })
+	case wire.CheckFailures:
+		answer(checkResult{body: wire.AppendFailedFunctions(nil, att.b.failureLog.after(q.After))})
 	}
 }
 
@@ -132,28 +136,67 @@ func (b *Backend) sampleStore(ctx context.Context) checkResult {
 // the outcome, with the room's name and the handler that has failed, if any. It skips the dry run if the room is not stored, cannot be
 // read, or is in use on this backend.
 func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult {
-	b := att.b
-	if b.cfg.Store == nil {
-		return checkResult{}
+	stored, outcome := att.b.readForCheck(ctx, id)
+	if outcome != wire.CheckedStored {
+		return checkResult{outcome: outcome}
 	}
 
-	stored, err := store.ReadRoom(ctx, b.cfg.Store, id.String())
-	switch {
-	case errors.Is(err, store.ErrNoRoom), err == nil && stored.Content == nil:
-		return checkResult{}
-	case err != nil:
-		b.cfg.Log.Warn("cannot read a stored room for a rollout's check", "room", id, "err", err)
-		return checkResult{outcome: wire.CheckedUnreadable}
-	}
-
-	end, isFree := b.reserveRoom(id)
+	end, isFree := att.b.reserveRoom(id)
 	if !isFree {
 		return checkResult{outcome: wire.CheckedLeaving}
 	}
 	defer end()
 
-	outcome, failed := newRehearsal(att, stored).run()
-	return checkResult{outcome, wire.CheckedRoom{Failed: failed, Name: stored.Name}.Append(nil)}
+	outcome, result := newRehearsal(att, stored).run()
+	return checkResult{outcome, result.Room.Append(nil)}
+}
+
+// dryRun runs a copy of a stored room for wire.CheckDryRun. Handlers.DryRun declares that a copy may run next to the real room. Without
+// it, the real room's load waits for the copy, and a room that is already here is not copied.
+func (att *attachment) dryRun(ctx context.Context, id wire.RoomID) checkResult {
+	b := att.b
+	running := func(r *Room) checkResult {
+		return checkResult{wire.CheckedRunning, wire.DryRun{Room: wire.CheckedRoom{Name: r.name.get()}}.Encode()}
+	}
+	if r := b.newestRoom(id); r != nil && r.inPhase(phaseActive) && r.handlers().DryRun == nil {
+		return running(r)
+	}
+
+	stored, outcome := b.readForCheck(ctx, id)
+	if outcome != wire.CheckedStored {
+		return checkResult{outcome: outcome}
+	}
+
+	if !b.kinds.hasDryRun(stored) {
+		if r := b.newestRoom(id); r != nil && (r.inPhase(phaseLoading) || r.inPhase(phaseActive)) {
+			return running(r)
+		}
+		end, isFree := b.reserveRoom(id)
+		if !isFree {
+			return checkResult{outcome: wire.CheckedLeaving}
+		}
+		defer end()
+	}
+
+	outcome, result := newRehearsal(att, stored).dryRun()
+	return checkResult{outcome, result.Encode()}
+}
+
+// readForCheck reads a room from the store. The outcome is wire.CheckedStored if the room has content.
+func (b *Backend) readForCheck(ctx context.Context, id wire.RoomID) (store.Room, wire.CheckOutcome) {
+	if b.cfg.Store == nil {
+		return store.Room{}, wire.CheckedNothing
+	}
+
+	stored, err := store.ReadRoom(ctx, b.cfg.Store, id.String())
+	switch {
+	case errors.Is(err, store.ErrNoRoom), err == nil && stored.Content == nil:
+		return stored, wire.CheckedNothing
+	case err != nil:
+		b.cfg.Log.Warn("cannot read a stored room for a rollout's check", "room", id, "err", err)
+		return stored, wire.CheckedUnreadable
+	}
+	return stored, wire.CheckedStored
 }
 
 // reserveRoom makes a room's next load wait until the returned function end is called, because an application may index its own state by

@@ -139,12 +139,15 @@ func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) 
 	return err
 }
 
-// ask calls Handlers.Error for a failure, and returns its decision on whether the room goes on. It returns Reload if that handler is nil or
-// panics, if the failure is excused by an interrupted Fetch, or if the room ends first. Before the call it waits for the lease, without
-// worker.awaitLease, which could commit the failed handler's partial changes.
+// ask adds a failure to the backend's failureLog, calls Handlers.Error, and returns its decision on whether the room goes on. It returns
+// Reload if that handler is nil or panics, if the failure is excused by an interrupted Fetch, or if the room ends first. Before the call
+// it waits for the lease, without worker.awaitLease, which could commit the failed handler's partial changes.
 func (fl *failures) ask(f Failure) Recovery {
 	if fl.handlers().Error == nil || fl.stored != nil { // without a store, a reload loses the room's state, so Error still decides
 		fl.excuse.consider()
+	}
+	if !fl.excuse.granted {
+		fl.logFailure(handlerNumber(f.Handler))
 	}
 	if fl.handlers().Error == nil || fl.excuse.granted {
 		return Reload

@@ -79,6 +79,10 @@ type Handlers struct {
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
 	Gone func(r *Room)
+	// DryRun tests a copy of a stored room after Load, before a rollout moves the room. A panic or an error fails the rollout, unless
+	// the error is a *CloseError. The copy has the epoch 0, commits nothing, and never calls Error. If DryRun is set, a copy may run
+	// while the same process has the real room, so Load and Gone must not register a copy under the room's ID.
+	DryRun func(r *Room) error
 
 	// Kinds gives each kind of room handlers of its own. The text before the first colon, or else the whole text, selects the kind. That
 	// applies to a room's name, such as "lobby" or "match:42", and to the data of a create request, of which NewRoom gets the rest.

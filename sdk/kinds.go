@@ -96,6 +96,15 @@ func (ks kinds) forName(name string) *kind {
 	return k
 }
 
+// hasDryRun reports whether the handlers of a stored room include DryRun.
+func (ks kinds) hasDryRun(room store.Room) bool {
+	k := ks.declared[room.Kind]
+	if room.Kind == "" {
+		k = ks.forName(cmp.Or(room.Name, room.ID.String()))
+	}
+	return k != nil && k.DryRun != nil
+}
+
 // forText selects a kind from a room's name or a create's data, by the text before the first colon. rest is what follows the colon. For an
 // undeclared kind it returns ks.others and the whole text, or, if ks.others is nil, a *CloseError with the code refusal.
 func (ks kinds) forText(text []byte, refusal wire.Code) (k *kind, rest []byte, err error) {

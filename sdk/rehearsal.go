@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +20,8 @@ const (
 	maxRehearsedTicks = 60
 	// rehearsalLease is the length of the lease that a room's copy gives itself. It outlasts any rehearsal, and the copy has no effect.
 	rehearsalLease = 24 * time.Hour
+	// dryRunLimit fails a dry run that takes longer, so that a copy that hangs blocks neither the rollout nor the real room.
+	dryRunLimit = 30 * time.Second
 )
 
 var errCopyOnlyReads = errors.New("a copy of a room in a rollout may only GET or HEAD; skip other requests if Room.Epoch is 0")
@@ -28,20 +31,25 @@ var errCopyOnlyReads = errors.New("a copy of a room in a rollout may only GET or
 // sdk/js/backend/room/rehearsal.js is its twin.
 type rehearsal struct {
 	// These never change.
-	room   *Room
-	stored store.Room
+	room     *Room
+	stored   store.Room
+	isDryRun bool // set before the first step
 
 	loaded bool // Load has succeeded; owned by the room's worker
 
-	mu      sync.Mutex
-	loops   []stepping.Loop   // guarded by mu
-	failed  wire.Handler      // the first handler that has failed, or 0; guarded by mu
-	outcome wire.CheckOutcome // guarded by mu
+	mu        sync.Mutex
+	loops     []stepping.Loop // guarded by mu
+	running   wire.Handler    // of the current step; guarded by mu, like the fields below
+	outcome   wire.CheckOutcome
+	result    wire.DryRun
+	count     int  // of the failures, including repeated ones
+	abandoned bool // the dry run has timed out, so the copy starts no further handler
 }
 
 func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 	x := &rehearsal{stored: stored, outcome: wire.CheckedStored}
-	b := &Backend{cfg: att.b.cfg, kinds: att.b.kinds, store: att.b.store, warnings: att.b.warnings, stepper: x.addLoop}
+	x.result.Room.Name = stored.Name
+	b := &Backend{cfg: att.b.cfg, kinds: att.b.kinds, store: att.b.store, warnings: att.b.warnings, stepper: x.addLoop, isCopy: true}
 	b.cfg.Log = b.cfg.Log.With("rehearsal", true)
 	b.cfg.ReleaseAfter = 0
 	b.workers.stopped = make(chan struct{})
@@ -63,25 +71,72 @@ func newRehearsal(att *attachment, stored store.Room) *rehearsal {
 	return x
 }
 
-// run takes the room's copy through Load, a second's worth of ticks of each game loop (1 to 60), Save and Gone, and stops its workers. It
-// returns the outcome of the check, and the first handler that has failed, which is 0 if none has.
-func (x *rehearsal) run() (wire.CheckOutcome, wire.Handler) {
-	x.await(x.load)
-
+// run takes the room's copy through Load, a second's worth of ticks of each game loop (1 to 60), Save and Gone, and stops its workers.
+func (x *rehearsal) run() (wire.CheckOutcome, wire.DryRun) {
+	x.await(wire.HandlerLoad, x.load)
+	if x.isDryRun {
+		x.await(wire.HandlerDryRun, x.callDryRun)
+	}
 	for _, loop := range x.copyLoops() {
-		for range min(max(rehearsedTime/loop.Interval, 1), maxRehearsedTicks) {
-			loop.Step()
-		}
+		x.tick(loop)
 	}
 
-	x.await(x.save)
+	x.await(wire.HandlerSave, x.save)
 	x.room.evict()
-	x.await(x.end)
+	x.await(wire.HandlerRelease, x.end)
 	close(x.room.b.workers.stopped)
+	return x.verdict()
+}
 
+// dryRun is like run, but also calls Handlers.DryRun, and continues after any failure but that of Load. After dryRunLimit, it abandons
+// the copy without calling Gone, because the real room may have been loaded by the time that the copy continues.
+func (x *rehearsal) dryRun() (wire.CheckOutcome, wire.DryRun) {
+	x.isDryRun = true
+	done := make(chan struct{})
+	go func() { // not one of the backend's workers, whose stop would wait for a copy that hangs
+		defer close(done)
+		x.run()
+	}()
+
+	select {
+	case <-done:
+	case <-time.After(dryRunLimit):
+		x.mu.Lock()
+		running := x.running
+		x.mu.Unlock()
+		x.fail(running, fmt.Errorf("the dry run did not finish within %v", dryRunLimit))
+
+		x.mu.Lock()
+		x.abandoned = true
+		x.mu.Unlock()
+		x.room.evict()
+	}
+	return x.verdict()
+}
+
+func (x *rehearsal) verdict() (wire.CheckOutcome, wire.DryRun) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.outcome, x.failed
+	return x.outcome, x.result
+}
+
+// begin notes which handler is about to run. It returns the number of failures so far, and whether the handler may run.
+func (x *rehearsal) begin(handler wire.Handler) (failures int, mayRun bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.running = handler
+	return x.count, !x.abandoned
+}
+
+// tick steps a game loop until its first failure.
+func (x *rehearsal) tick(loop stepping.Loop) {
+	before, _ := x.begin(wire.HandlerEvery)
+	for range min(max(rehearsedTime/loop.Interval, 1), maxRehearsedTicks) {
+		if failures, mayRun := x.begin(wire.HandlerEvery); !mayRun || failures > before {
+			return
+		}
+		loop.Step()
+	}
 }
 
 // dispatch implements dispatcher. It runs the copy's tasks and calls of Room.Do, and drops the events for alarms, posts and commits.
@@ -95,11 +150,13 @@ func (x *rehearsal) dispatch(e *event, payload []byte) {
 func (x *rehearsal) isNew() bool { return false }
 
 // await runs a step of the rehearsal on the room's worker, and waits for it to end.
-func (x *rehearsal) await(step func()) {
+func (x *rehearsal) await(handler wire.Handler, step func()) {
 	done := make(chan struct{})
 	x.room.worker.post(event{kind: evTask, do: func() {
 		defer close(done)
-		step()
+		if _, mayRun := x.begin(handler); mayRun {
+			step()
+		}
 	}})
 	<-done
 }
@@ -136,7 +193,20 @@ func (x *rehearsal) load() {
 	x.loaded = true
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.life.phase = phaseActive
+	if r.life.phase != phaseGone {
+		r.life.phase = phaseActive
+	}
+}
+
+func (x *rehearsal) callDryRun() {
+	r := x.room
+	if !r.inPhase(phaseActive) || r.handlers().DryRun == nil {
+		return
+	}
+	err := r.failures.call(wire.HandlerDryRun, nil, func() error { return r.handlers().DryRun(r) })
+	if _, isRefusal := errors.AsType[*CloseError](err); err != nil && !isRefusal && !errors.Is(err, errContinued) {
+		x.fail(wire.HandlerDryRun, err)
+	}
 }
 
 func (x *rehearsal) save() {
@@ -162,29 +232,41 @@ func (x *rehearsal) end() {
 	}
 }
 
-// noteFailure replaces Handlers.Error in the room's copy. It fails the rehearsal for each failure of a handler, and returns Reload.
+// noteFailure replaces Handlers.Error in the room's copy. It records each failure of a handler, and lets only a dry run continue.
 func (x *rehearsal) noteFailure(_ *Room, f Failure) Recovery {
-	x.fail(handlerNumber(f.Handler), errPanic)
+	handler := handlerNumber(f.Handler)
+	x.fail(handler, errPanic)
+	if x.isDryRun && handler != wire.HandlerLoad && handler != wire.HandlerSave {
+		return Continue
+	}
 	return Reload
 }
 
 func (x *rehearsal) fail(handler wire.Handler, err error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.abandoned {
+		return
+	}
 	if !errors.Is(err, errPanic) { // a panic is logged with its stack
 		x.room.logger().Error("the handler "+handler.String()+" has failed in a copy of the stored room "+x.room.label(), "err", err)
 	}
 
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.failed != 0 {
+	x.count++
+	_, hasCode := errors.AsType[*CloseError](err)
+	isRefusal := hasCode && handler == wire.HandlerLoad
+	if failure := (wire.FailedFunction{Handler: handler}); !isRefusal && !slices.Contains(x.result.Failures, failure) {
+		x.result.Failures = append(x.result.Failures, failure)
+	}
+	if x.result.Room.Failed != 0 {
 		return
 	}
 
-	x.failed = handler
-	_, hasCode := errors.AsType[*CloseError](err)
+	x.result.Room.Failed = handler
 	switch {
 	case x.room.b.isHindered.Load():
 		x.outcome = wire.CheckedHindered
-	case hasCode && handler == wire.HandlerLoad:
+	case isRefusal:
 		x.outcome = wire.CheckedRefused
 	}
 }

@@ -165,7 +165,9 @@ func (r *Room) callSave() (content []byte, err error) {
 	if errors.Is(err, errPanic) {
 		r.reportUnsavable()
 	} else if err == nil {
-		err = r.unsavable.checkContent(content)
+		if err = r.unsavable.checkContent(content); err != nil {
+			r.logFailure(wire.HandlerSave)
+		}
 	}
 	if err != nil {
 		r.unsavable.saveFailed()

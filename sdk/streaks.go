@@ -69,7 +69,7 @@ func (f *failureStreaks) report(env *roomEnv) {
 	}
 
 	f.reported = oldest
-	if att := env.lastTunnel(); att.tun.SupportsTraces() {
+	if att := env.lastTunnel(); att.tun.SupportsTraces() && !env.b.isCopy {
 		att.sendNotice(notice)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/fake/membucket"
 	"github.com/trunkline-edge/trunkline/internal/network/rawurl"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -222,6 +223,28 @@ func (a *App) FireAlarm(room string) {
 	if loaded.Context().Err() == nil { // Do would bring a deleted room back
 		a.Do(room, func(*sdk.Room) {})
 	}
+}
+
+// DryRun runs a copy of a stored room as a rollout does, and returns the handlers that have failed, such as "dryRun" or "every". It ends
+// the test if the store lacks the room, or if the room is loaded and has no Handlers.DryRun.
+func (a *App) DryRun(room string) (failed []string) {
+	a.t.Helper()
+	var result admin.CheckResult
+	a.journal.await(fmt.Sprintf("the dry run of room %q", room), func() (err error) {
+		result, err = a.node.checkBackend(a.t.Context(), a.id(), admin.CheckRequest{Room: room, DryRun: true})
+		return err
+	})
+
+	switch result.Outcome {
+	case admin.CheckRunning, admin.CheckLeaving:
+		a.t.Fatalf("sdktest: dry run: room %q is loaded; set Handlers.DryRun", room)
+	case admin.CheckNothing, admin.CheckUnreadable:
+		a.t.Fatalf("sdktest: dry run: cannot read room %q from the store; create it first", room)
+	}
+	for _, f := range result.Failures {
+		failed = append(failed, f.Handler)
+	}
+	return failed
 }
 
 // Crash ends the backend without a save or a goodbye, so that uncommitted changes are lost, and starts another. It waits until the

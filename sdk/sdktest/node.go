@@ -1,10 +1,13 @@
 package sdktest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -37,6 +40,27 @@ func (p ports) awaitNoTunnel(ctx context.Context, app string) error {
 			return err
 		}
 		time.Sleep(pollInterval)
+	}
+}
+
+// checkBackend runs one of a rollout's checks on an app's connected backend, and waits for the result.
+func (p ports) checkBackend(ctx context.Context, app string, req admin.CheckRequest) (result admin.CheckResult, err error) {
+	client, err := admin.NewClient(p.Admin[0], "", &http.Transport{DisableKeepAlives: true})
+	if err != nil {
+		return result, err
+	}
+	backends, err := client.Backends(ctx, app)
+	i := slices.IndexFunc(backends, func(b admin.Backend) bool { return b.Connected })
+	if i < 0 {
+		return result, cmp.Or(err, errors.New("the backend is not connected"))
+	}
+
+	req.ID = rand.Uint64()
+	for {
+		result, err = client.CheckBackend(ctx, backends[i].ID, req)
+		if err != nil || result.Outcome != admin.CheckPending {
+			return result, err
+		}
 	}
 }
 
