@@ -124,7 +124,7 @@ export class Failures {
     if (error instanceof CloseError && session) return session.close(error.code, error.message);
 
     this.#logLimited(`unhandled rejection in ${this.#nameInLog(handler, error)} of room ${room.label}`, error);
-    if (handler === "error" || handler === "release") return;
+    if (handler === "error" || handler === "release" || handler === "dryRun") return;
 
     if (handler === "join") session?.close(1011);
     room.enqueue(() => {

@@ -208,6 +208,11 @@ export type Handlers<R = any, S = any> = {
      */
     release?: (room: Room<R, S>) => unknown;
     /**
+     * tests a copy of a stored room after `load`, before a rollout moves the room. Throw to
+     * fail the rollout. The copy has the epoch 0n. With this handler, a copy may run while the same process has the real room
+     */
+    dryRun?: (room: Room<R, S>) => unknown;
+    /**
      * the handlers of each kind of room, which may have their own types of data. The text before the
      * first colon of a room's name, or of a create's data, selects the kind. The handlers beside `kinds`, if any, serve all other rooms
      */
@@ -215,7 +220,7 @@ export type Handlers<R = any, S = any> = {
 };
 export type Given<T> = [T][T extends unknown ? 0 : never];
 export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Handlers<Given<RoomData>, Given<SessionData>>): Backend<RoomData, SessionData>;
-export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "kinds">): Backend<RoomData, SessionData>;
+export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "dryRun" | "kinds">): Backend<RoomData, SessionData>;
 export declare function serve(options: Options, handlers: Handlers): Backend;
 /**
  * A running backend, as returned by `serve`.

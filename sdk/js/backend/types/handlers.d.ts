@@ -93,6 +93,10 @@ declare const TABLE: {
         number: number;
         isOptIn: true;
     };
+    dryRun: {
+        number: number;
+        isOptIn: true;
+    };
     do: {
         number: number;
         isCallback: true;

@@ -1,3 +1,4 @@
+import { FailureLog } from "./room/failure-log.js";
 import { Lease } from "./tunnel/lease.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
 import { StoreMonitor } from "./commit/monitor.js";
@@ -49,6 +50,7 @@ export declare class Router {
     /** The rooms that this backend has lately failed to save, by their ID. @type {Map<string, import("./commit/unsavable.js").Candidates>} */
     unsavableRooms: Map<string, import("./commit/unsavable.js").Candidates>;
     retries: Retries;
+    failureLog: FailureLog;
     /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */
     constructor(kinds: Kinds, log: Log, limits: Limits, store?: Bucket);
     get sessionCount(): number;
@@ -69,8 +71,8 @@ export declare class Router {
     delayLoad(id: bigint, handlers: Promise<unknown>): void;
     /** Reports whether handlers may run under a room's ID. @param {bigint} id */
     hasHandlersOf(id: bigint): boolean;
-    /** Returns a router with the same handlers and options, for a copy of a room. */
-    withoutRooms(): Router;
+    /** Returns a router with the same handlers and options, for a copy of a room. @param {Log} log */
+    withoutRooms(log: Log): Router;
     /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
     flush(): Promise<void>;
     /** Commits the changes of all stored rooms, after the tasks queued so far. Call it when the backend has stopped its rooms. */

@@ -6,7 +6,7 @@ import type { RoomState, Task } from "./room.js";
 import type { Router } from "../router.js";
 import type { Handler } from "../handlers.js";
 export type Failure<SessionData = any> = {
-    handler: Exclude<Handler, "error" | "release">;
+    handler: Exclude<Handler, "error" | "release" | "dryRun">;
     /**
      * the session for which the handler ran
      */

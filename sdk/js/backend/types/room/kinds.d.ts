@@ -22,6 +22,12 @@ export declare class Kinds {
     constructor(handlers: Handlers);
     /** Returns a room's name up to any first colon if that is a declared kind, and otherwise "". @param {string} roomName */
     selectedBy(roomName: string): string;
+    /** Reports whether the handlers of a stored room include `dryRun`. @param {{ id: string, name?: string, kind?: string }} room */
+    hasDryRun({ id, name, kind }: {
+        id: string;
+        name?: string;
+        kind?: string;
+    }): boolean;
     /** Whether every set of handlers has the handler `save`. */
     get savesRooms(): boolean;
     /** Whether any set of handlers has the handler `request`, or the handler `post`, because posts travel in requests. */

@@ -14,4 +14,4 @@ export type Answer = {
 /** The kinds of the Trace frames in which the node asks for a rollout's check, and the backend answers. */
 export declare const ASK_CHECK = 32;
 /** @param {Router} router @param {Tunnel} tunnel @param {Required<Frame>} question */
-export declare function answerCheck(router: Router, tunnel: Tunnel, { code: check, room: id, index }: Required<Frame>): void;
+export declare function answerCheck(router: Router, tunnel: Tunnel, { code: check, room: id, index, user }: Required<Frame>): void;

@@ -18,4 +18,6 @@ export declare class TrackedFunctions {
     track<T>(name: string, action: () => T, isRefusal?: IsRefusal): T;
     /** Returns the name of the tracked function that threw an error, if any. @param {unknown} error */
     sourceOf(error: unknown): string | undefined;
+    /** The name of the newest asynchronous call, unless that has ended. */
+    get unfinished(): string | undefined;
 }

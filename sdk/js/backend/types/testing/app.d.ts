@@ -147,6 +147,12 @@ export declare class TestApp<RoomData = any> {
      */
     tick(room: string, count?: number): Promise<number>;
     /**
+     * Dry-runs a copy of a stored room as a rollout does, and returns the tracked functions or else the handlers that have failed. It rejects
+     * if the store lacks the room, or if the room is loaded and has no handler `dryRun`.
+     * @param {string} room
+     */
+    dryRun(room: string): Promise<string[]>;
+    /**
      * Waits until each post of the app's rooms has been handled or given up, and that is committed. This includes the posts of resting and
      * deleted rooms, and those that the handlers make meanwhile. It rejects after the option `timeout`.
      */

@@ -17,3 +17,16 @@ export declare function sharedNode(): Promise<Ports>;
  * @param {Ports} ports @param {string} app
  */
 export declare function awaitNoTunnel(ports: Ports, app: string): Promise<void>;
+/**
+ * Runs one of a rollout's checks on an app's connected backend, and waits for the result. admin/checks.go describes both objects.
+ * @param {Ports} ports @param {string} app @param {object} request
+ * @returns {Promise<{ outcome: string, failedHandler?: string, failures?: { handler: string, function?: string }[] }>}
+ */
+export declare function checkBackend(ports: Ports, app: string, request: object): Promise<{
+    outcome: string;
+    failedHandler?: string;
+    failures?: {
+        handler: string;
+        function?: string;
+    }[];
+}>;

@@ -19,6 +19,11 @@ export type TypedOptions = {
      * receives each exception of a typed room, for an error tracker
      */
     onError?: (error: unknown, context: ErrorContext) => unknown;
+    /**
+     * the functions that a rollout also runs on its copy of a room, besides the constructor,
+     * `migrate` and `view`. List those that have no outside effects, or that skip them if `isDryRun()` is true
+     */
+    dryRun?: readonly ("join" | "tick")[];
 };
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
@@ -27,6 +32,6 @@ export type TypedOptions = {
  *   and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter, log, functionTimeout, onError }?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions): {
+export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter, log, functionTimeout, onError, dryRun }?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions): {
     kinds: Record<string, Handlers>;
 };

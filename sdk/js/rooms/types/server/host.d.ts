@@ -5,7 +5,7 @@ import type { Outcome } from "../shared/protocol.js";
 import type { Instance, Kind } from "./kind.js";
 import type { Change } from "./publisher.js";
 import type { Reporter } from "./reporter.js";
-import type { Invocation, Moment } from "./run.js";
+import type { Caller, Invocation, Moment } from "./run.js";
 export type Action = {
     action: () => unknown;
     /**
@@ -29,22 +29,30 @@ export type Step = Invocation & Action;
 export type Settings = {
     rejoinWait: number;
     functionTimeout?: number;
+    dryRun: readonly ("join" | "tick")[];
     reporter: Reporter;
 };
+/** Reports whether a room is a copy that a rollout tests. @param {Room} room */
+export declare const isCopy: (room: Room) => boolean;
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export declare class Host {
     #private;
     kind: Kind;
     room: Room<any, any>;
+    isCopy: boolean;
     /** @type {Instance} */
     instance: Instance;
     record: RoomRecord;
     publisher: Publisher;
+    /** Set when a function uses `this.sessions`. A dry run resets and reads it, because a copy has no sessions. */
+    hasReadSessions: boolean;
     /**
      * Creates a room's object, its RoomRecord from the saved content, and its Publisher. It throws if the room cannot be loaded.
      * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings
      */
     constructor(kind: Kind, room: Room, id: string, { functionTimeout, reporter }: Settings);
+    /** @returns {Moment} */
+    get moment(): Moment;
     /**
      * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
      * and both leave the room unchanged. In the functions of WITHOUT_CALLER, a thrown refusal counts as an exception.
@@ -64,6 +72,9 @@ export declare class Host {
     /**
      * Reports an error by throwing it inside `room.do`, where the SDK catches it, so that the log, a rollout and the test kit learn of it.
      * @param {unknown} error
+     * @param {string} [source] the function to blame, such as "match.join", for an error that no function has thrown
      */
-    report(error: unknown): void;
+    report(error: unknown, source?: string): void;
+    /** Computes a user's view and discards it. @param {Moment} moment @param {Caller} viewer */
+    tryView(moment: Moment, viewer: Caller): void;
 }

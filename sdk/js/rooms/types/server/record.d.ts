@@ -33,6 +33,7 @@ export type Attempt = <T>(name: string, action: () => T) => T;
 export declare class RoomRecord {
     #private;
     life: string;
+    isMigrated: boolean;
     /** @type {Phase} */
     phase: Phase;
     state: object;

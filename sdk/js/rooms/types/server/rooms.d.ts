@@ -1,6 +1,7 @@
 export { Refusal } from "../shared/errors.js";
 export { handlersOf } from "./handlers.js";
 export { Room, call, caller, copy, event, refuse } from "./room.js";
+export { isDryRun } from "./run.js";
 export { serve } from "./serve.js";
 export type Definition = import("../shared/types.js").Definition;
 export type FailedPost = import("../shared/types.js").FailedPost;

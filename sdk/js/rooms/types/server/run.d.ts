@@ -31,6 +31,10 @@ export type Emitted = {
     user?: string;
 };
 export type Surroundings = {
+    /**
+     * whether the room is a copy in a dry run
+     */
+    isCopy: boolean;
     nameOf: (Class: RoomClass, id: string) => string;
     nameOfEvent: (event: object) => string;
     sessions: () => Session[];
@@ -41,6 +45,14 @@ export type Surroundings = {
      */
     runAfterEnd: (ended?: Run) => Run;
 };
+/** Runs the load of a room, or of its copy in a dry run. @template T @param {boolean} isCopy @param {() => T} load */
+export declare const whileLoading: <T>(isCopy: boolean, load: () => T) => T;
+/**
+ * Reports whether the calling code runs in a dry run, in which a rollout tests a copy of a room. The copy's state, posts, events and alarm
+ * are discarded, so use it to skip other effects, such as a write to your own database. It is false outside a room's code.
+ * @returns {boolean}
+ */
+export declare function isDryRun(): boolean;
 /** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
 /**

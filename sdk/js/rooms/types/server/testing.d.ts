@@ -75,6 +75,11 @@ export declare class TestGame<R extends Rooms> {
      */
     tick(kind: keyof R & string, id?: string, count?: number): Promise<void>;
     /**
+     * Dry-runs a copy of a stored room as a rollout does, and returns the functions that have failed, such as ["match.view"].
+     * @param {keyof R & string} kind @param {string} [id]
+     */
+    dryRun(kind: keyof R & string, id?: string): Promise<string[]>;
+    /**
      * Runs a function as one of a room's own, to read or change what no view shows, and returns its result, which must fit into JSON.
      * @template {keyof R & string} Kind @template T
      * @param {Kind} kind @param {string} id @param {(room: R[Kind] extends RoomClass<infer Instance> ? Instance : never) => T} action
