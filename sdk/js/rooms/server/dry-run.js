@@ -5,12 +5,10 @@ import { isRecord } from "../shared/json.js";
 import { seal } from "./draft.js";
 import { currentRun, isolatedCopy } from "./run.js";
 /** @import { Host } from "./host.js" */
-/** @import { Caller } from "./run.js" */
-
-/** @typedef {{ error?: unknown, threw: boolean, readUser: boolean }} Attempt `readUser` is whether the function asked who is there */
+/** @import { Caller, Moment } from "./run.js" */
 
 const OPTIONAL = ["join", "tick"];
-const MAX_VIEWERS = 8;
+const MAX_VIEWERS = 8, MAX_NAMES = 200;
 /** The ID of the made-up user. */
 const STRANGER = "dry-run";
 
@@ -52,12 +50,31 @@ export class DryRun {
     }
   }
 
-  /** @param {string} user who is online */
+  /** Runs an online user's view. If that fails after reading the made-up display name, the real name may be in the state. @param {string} user */
   #view(user) {
+    const host = this.#host;
+    let readName = false;
+    const caller = {
+      ...callerFor(user),
+      get name() {
+        readName = true;
+        return user;
+      },
+    };
+    const { threw, error } = this.#tryView(host.moment, caller);
+    if (!threw) return;
+
+    const names = readName ? textsIn(host.record.state) : [];
+    if (names.every((name) => this.#tryView(host.moment, { ...callerFor(user), name }).threw)) host.report(error);
+  }
+
+  /** @param {Moment} moment @param {Caller} caller */
+  #tryView(moment, caller) {
     try {
-      this.#host.tryView(this.#host.moment, callerFor(user));
+      this.#host.tryView(moment, caller);
+      return { threw: false };
     } catch (error) {
-      this.#host.report(error);
+      return { threw: true, error };
     }
   }
 
@@ -74,15 +91,11 @@ export class DryRun {
     if (failsForEveryone || record.isMigrated && worksWith(seal(withMissing(record.state, first)))) this.#host.report(error);
   }
 
-  /** @param {object} state @returns {Attempt} */
+  /** @param {object} state */
   #tryStrangersView(state) {
-    const attempt = { threw: false, readUser: false }, { online, caller } = watchStranger(this.#host.record.online, attempt);
-    try {
-      this.#host.tryView({ ...this.#host.moment, state, online }, caller);
-      return attempt;
-    } catch (error) {
-      return { ...attempt, threw: true, error };
-    }
+    const seen = { readUser: false }, { online, caller } = watchStranger(this.#host.record.online, seen);
+    const result = this.#tryView({ ...this.#host.moment, state, online }, caller);
+    return { ...result, ...seen };
   }
 
   /**
@@ -117,6 +130,17 @@ export class DryRun {
 
 /** A room does not save display names, so the ID stands in. @param {string} user @returns {Caller} */
 const callerFor = (user) => ({ user, name: user, region: "" });
+
+/** Returns some of the keys and strings in a state. @param {object} state */
+function textsIn(state) {
+  const texts = new Set();
+  JSON.stringify(state, (key, value) => {
+    texts.add(key);
+    if (typeof value === "string") texts.add(value);
+    return texts.size < MAX_NAMES ? value : undefined;
+  });
+  return [...texts].slice(0, MAX_NAMES);
+}
 
 /**
  * Returns the stranger, and the online users including the stranger. A function that reads either sets `seen.readUser`.

@@ -39,7 +39,7 @@ class Typo extends Room {
 }
 
 class PersonalTypo extends Typo {
-  view() { return { me: this.user, ...super.view() }; }
+  view() { return { me: this.user, name: this.userName, ...super.view() }; }
   join() {}
 }
 
@@ -76,6 +76,7 @@ test("a healthy game does not fail because of what the dry run makes up", async 
     "first user": [empty, class extends Cards { view() { return this.state.players[this.online[0]].hand; } }],
     "set by join": [empty, class extends Cards { view() { return this.state.host.since; } join() { this.state.host = { since: 1 }; } }],
     "invited only": [empty, class extends Cards { join() { this.state.players[this.user].hand = []; } }],
+    "display name": [{ ...busy, state: { players: { Ann: { hand: [] } } } }, class extends Cards { view() { return this.state.players[this.userName].hand; } }],
     "refusal": [busy, class extends Cards { join() { throw refuse("full"); } }],
     "sessions": [busy, class extends Cards { join() { return this.sessions[0].info; } tick() { return this.sessions[0].info; } }],
     "joins once": [busy, class extends Cards {

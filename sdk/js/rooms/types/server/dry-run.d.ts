@@ -1,9 +1,4 @@
 import type { Host } from "./host.js";
-export type Attempt = {
-    error?: unknown;
-    threw: boolean;
-    readUser: boolean;
-};
 /** @param {unknown} names */
 export declare function checkDryRunOption(names: unknown): void;
 /** The dry run of one loaded copy. */
