@@ -74,7 +74,7 @@ func (l *failureLog) after(number uint64) (failures []wire.FailedFunction) {
 	l.expire()
 	for _, e := range l.entries {
 		if e.Number > number {
-			e.Age = time.Since(e.at)
+			e.AgeMillis = uint32(time.Since(e.at).Milliseconds())
 			failures = append(failures, e.FailedFunction)
 		}
 	}

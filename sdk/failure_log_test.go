@@ -15,12 +15,12 @@ func TestARepeatedFailureKeepsItsNumberUntilItExpires(t *testing.T) {
 		log.add(2, "b", wire.HandlerJoin)
 		time.Sleep(9 * time.Minute)
 		log.add(1, "a", wire.HandlerJoin)
-		if got := log.after(1); len(got) != 1 || got[0].Room != 2 || got[0].Age != 9*time.Minute {
+		if got := log.after(1); len(got) != 1 || got[0].Room != 2 || got[0].AgeMillis != 9*60_000 {
 			t.Errorf("after the first entry: %+v", got)
 		}
 
 		time.Sleep(time.Minute)
-		want := wire.FailedFunction{Number: 1, Room: 1, Name: "a", Handler: wire.HandlerJoin, Age: time.Minute}
+		want := wire.FailedFunction{Number: 1, Room: 1, Name: "a", Handler: wire.HandlerJoin, AgeMillis: 60_000}
 		if got := log.after(0); len(got) != 1 || got[0] != want {
 			t.Errorf("after ten minutes: %+v", got)
 		}

@@ -3,7 +3,6 @@ package wire
 import (
 	"encoding/binary"
 	"math"
-	"time"
 )
 
 const (
@@ -15,12 +14,12 @@ const (
 //
 //	│ number u64 │ room u64 │ age in ms u32 │ handler u16 │ function │ room's name │
 type FailedFunction struct {
-	Number   uint64 // orders a backend's list, and stays the same when the function fails again
-	Room     RoomID
-	Age      time.Duration // since the last failure
-	Handler  Handler
-	Function string // like Activity.LastFunction
-	Name     string // the room's name; empty if unknown
+	Number    uint64 // orders a backend's list, and stays the same when the function fails again
+	Room      RoomID
+	AgeMillis uint32 // since the last failure
+	Handler   Handler
+	Function  string // like Activity.LastFunction
+	Name      string // the room's name; empty if unknown
 }
 
 // AppendFailedFunctions appends the first failures to the body of a check's answer, as many as fit into the frame.
@@ -28,7 +27,7 @@ func AppendFailedFunctions(body []byte, failures []FailedFunction) []byte {
 	for _, f := range failures {
 		next := binary.BigEndian.AppendUint64(body, f.Number)
 		next = binary.BigEndian.AppendUint64(next, uint64(f.Room))
-		next = binary.BigEndian.AppendUint32(next, uint32(min(max(f.Age.Milliseconds(), 0), math.MaxUint32)))
+		next = binary.BigEndian.AppendUint32(next, f.AgeMillis)
 		next = binary.BigEndian.AppendUint16(next, uint16(f.Handler))
 		next = appendCheckText(appendCheckText(next, CleanFunctionName(f.Function)), f.Name)
 		if len(next) > maxCheckBody {
@@ -48,12 +47,12 @@ func DecodeFailedFunctions(b []byte) (failures []FailedFunction) {
 			break
 		}
 		failures = append(failures, FailedFunction{
-			Number:   binary.BigEndian.Uint64(b),
-			Room:     RoomID(binary.BigEndian.Uint64(b[8:])),
-			Age:      time.Duration(binary.BigEndian.Uint32(b[16:])) * time.Millisecond,
-			Handler:  Handler(binary.BigEndian.Uint16(b[20:])),
-			Function: CleanFunctionName(function),
-			Name:     name,
+			Number:    binary.BigEndian.Uint64(b),
+			Room:      RoomID(binary.BigEndian.Uint64(b[8:])),
+			AgeMillis: binary.BigEndian.Uint32(b[16:]),
+			Handler:   Handler(binary.BigEndian.Uint16(b[20:])),
+			Function:  CleanFunctionName(function),
+			Name:      name,
 		})
 		b = rest
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestGoldenCheckAnswers(t *testing.T) {
@@ -29,7 +28,7 @@ const (
 )
 
 func TestGoldenFailedFunctions(t *testing.T) {
-	list := []FailedFunction{{Number: 7, Room: 2, Age: 1500 * time.Millisecond, Handler: HandlerMessage, Function: "a.b", Name: "a:1"}}
+	list := []FailedFunction{{Number: 7, Room: 2, AgeMillis: 1500, Handler: HandlerMessage, Function: "a.b", Name: "a:1"}}
 	if got := AppendFailedFunctions(nil, list); hex.EncodeToString(got) != goldenFailure || !slices.Equal(DecodeFailedFunctions(got), list) {
 		t.Errorf("got %x and %+v", got, DecodeFailedFunctions(got))
 	}

@@ -144,7 +144,7 @@ func describeCheck(q owner.CheckQuestion, answer *owner.CheckAnswer) admin.Check
 
 func describeFailedFunction(f wire.FailedFunction) admin.FunctionFailure {
 	return admin.FunctionFailure{
-		Room: f.Room.String(), Name: f.Name, Handler: f.Handler.String(), Function: f.Function, AgeMillis: f.Age.Milliseconds(),
+		Room: f.Room.String(), Name: f.Name, Handler: f.Handler.String(), Function: f.Function, AgeMillis: int64(f.AgeMillis),
 	}
 }
 
