@@ -30,6 +30,7 @@ type storeCopyCommand struct {
 
 func (*storeCopyCommand) Help() string {
 	return `Without --move or --restore, the target is a backup, on which no backend starts. The source may be in use.
+From PostgreSQL, the copy is one snapshot. From a directory or S3, it is consistent only if the backends are stopped.
 Repeat a command to resume it, or to bring a backup up to date.
 
   trunkline store copy --store rooms --to /backup/rooms
@@ -55,11 +56,7 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 	}
 	defer closeBucket(target)
 
-	job := storecopy.Copy{Source: source, Target: target, Mode: c.mode(), Parallel: c.Parallel, OnProgress: progressPrinter(w.stderr)}
-	if dir, isDir := target.(store.Dir); isDir {
-		job.Target = targetDir{dir, c.To, source}
-	}
-	result, err := job.Run(ctx)
+	result, err := c.copy(ctx, w, source, target)
 	if _, ofSource := errors.AsType[storecopy.SourceError](err); ofSource {
 		return adviseOnLocation(ctx, source, err)
 	}
@@ -70,6 +67,24 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 		err = errors.Join(err, returnToOwner(source))
 	}
 	return c.printResult(w, result, err, func(t io.Writer) { c.writeResult(t, result, to.describe(target)) })
+}
+
+func (c *storeCopyCommand) copy(ctx context.Context, w *cli, source, target listableBucket) (storecopy.Result, error) {
+	job := storecopy.Copy{
+		Source: source, Target: target, Mode: c.mode(), Parallel: c.Parallel, OnProgress: progressPrinter(w.stderr), OnWarning: w.warn,
+	}
+	if dir, isDir := target.(store.Dir); isDir {
+		job.Target = targetDir{dir, c.To, source}
+	}
+	if database, isDatabase := source.(store.Postgres); isDatabase && !c.Move { // a move must see the commits that precede its freeze
+		snapshot, err := openSnapshot(ctx, database)
+		if err != nil {
+			return storecopy.Result{}, adviseOnPostgres(ctx, database, err)
+		}
+		defer snapshot.close()
+		job.Source, job.SourceIsSnapshot = snapshot, true
+	}
+	return job.Run(ctx)
 }
 
 func (c *storeCopyCommand) locations() (from, to storeLocation, err error) {
@@ -103,6 +118,10 @@ func (c *storeCopyCommand) writeResult(t io.Writer, result storecopy.Result, tar
 		writeRow(t, "An earlier run has already copied all rooms to "+target+", so this one has copied none.")
 	} else {
 		writeRow(t, fmt.Sprintf("Rooms verified: %d. Written: %d, with %d bytes, to %s.", result.Rooms, result.Written, result.Bytes, target))
+	}
+
+	if result.Consistent && !c.Move {
+		writeRow(t, "The copy is consistent: all rooms are from one instant.")
 	}
 
 	switch {

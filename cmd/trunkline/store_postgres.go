@@ -111,13 +111,16 @@ func adviseOnPostgres(ctx context.Context, bucket store.Postgres, err error) err
 	return fmt.Errorf("%w; set --store, --table and --prefix to the store of your backends", err)
 }
 
+func quotedTable(bucket store.Postgres) string {
+	return pgx.Identifier(strings.Split(cmp.Or(bucket.Table, "trunkline_files"), ".")).Sanitize()
+}
+
 // prefixesIn queries a table for the sorted prefixes of its stores. It returns the first maxProbedFolders, or nothing after an error.
 func prefixesIn(ctx context.Context, bucket store.Postgres) (prefixes []string) {
 	ctx, cancel := context.WithTimeout(ctx, postgresTimeout)
 	defer cancel()
 
-	table := pgx.Identifier(strings.Split(cmp.Or(bucket.Table, "trunkline_files"), ".")).Sanitize()
-	query := "SELECT prefix FROM " + table + " WHERE folder = 'store' AND name = 'id' ORDER BY prefix LIMIT $1"
+	query := "SELECT prefix FROM " + quotedTable(bucket) + " WHERE folder = 'store' AND name = 'id' ORDER BY prefix LIMIT $1"
 	rows, err := bucket.DB.QueryContext(ctx, query, maxProbedFolders)
 	if err != nil {
 		return nil

@@ -93,6 +93,8 @@ func describe(bucket Bucket) string {
 		return strconv.Quote(strings.TrimSuffix(b.URL, "/") + "/" + b.Prefix)
 	case Postgres:
 		return strconv.Quote(b.table() + "/" + b.Prefix)
+	case interface{ Unwrap() Bucket }:
+		return describe(b.Unwrap())
 	}
 	return fmt.Sprintf("of type %T", bucket)
 }

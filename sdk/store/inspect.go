@@ -180,6 +180,8 @@ type storedRoom struct {
 	number uint64
 	record record
 	file   []byte
+
+	isFrozen bool
 }
 
 // readNewest returns the last commit in a room's folder and the name of the file with the room's name, or ErrNoRoom for an empty folder.
@@ -229,7 +231,7 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64
 	if err != nil {
 		return storedRoom{}, err
 	}
-	room := storedRoom{Room{Epoch: r.epoch}, number, r, file}
+	room := storedRoom{Room: Room{Epoch: r.epoch}, number: number, record: r, file: file}
 	if r.kind == kindSeal && r.base == 0 {
 		// A seal without a base means that the room has no state. Only its content tells a deleted room from one without a commit.
 		room.Deleted = string(r.state.Content) == tombstoneContent

@@ -25,6 +25,8 @@ type Snapshot struct {
 	Number uint64
 	// HasContent is false if the room is deleted or has no commit yet.
 	HasContent bool
+	// IsFrozen is true if [Freeze] has stopped all further commits.
+	IsFrozen bool
 }
 
 // File is the name and content of a file in a room's folder.
@@ -52,7 +54,7 @@ func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, 
 		return Snapshot{}, err
 	}
 
-	snapshot := Snapshot{Folder: folder, Epoch: room.record.epoch, Number: room.number, HasContent: room.Content != nil}
+	snapshot := Snapshot{Folder: folder, Epoch: room.record.epoch, Number: room.number, HasContent: room.Content != nil, IsFrozen: room.isFrozen}
 	if snapshot.HasContent { // otherwise the file may belong to a deleted room
 		name, err := readName(ctx, bucket, folder, nameFile)
 		if err != nil {
@@ -121,8 +123,9 @@ func newestNumber(ctx context.Context, bucket Bucket, folder string) (uint64, er
 // readBelowFreeze returns the last commit in a room's folder, and the name of the file with the room's name. It skips the records that
 // Freeze has added, so that tools see a frozen room as it was before.
 func readBelowFreeze(ctx context.Context, bucket Bucket, folder string) (storedRoom, string, error) {
-	for {
+	for isFrozen := false; ; isFrozen = true {
 		room, nameFile, err := readNewest(ctx, bucket, folder)
+		room.isFrozen = isFrozen
 		if err != nil || !room.record.isFreeze() {
 			return room, nameFile, err
 		}

@@ -30,6 +30,7 @@ type mirror struct {
 type copiedRoom struct {
 	version   version
 	isWritten bool
+	mayChange bool // the source's room has content, and is not frozen
 }
 
 // version identifies one snapshot of a room by its epoch, commit number and first file's name, because a snapshot's files never change.
@@ -126,7 +127,7 @@ func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) (size int, err er
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.rooms[id] = copiedRoom{versionOf(snapshot), isWritten || before.isWritten}
+	m.rooms[id] = copiedRoom{versionOf(snapshot), isWritten || before.isWritten, snapshot.HasContent && !snapshot.IsFrozen}
 	if isWritten {
 		m.bytes += int64(size)
 	}

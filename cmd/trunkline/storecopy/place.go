@@ -21,12 +21,13 @@ const (
 	storeFolder = "store"
 	idFile      = "id"
 
-	copyOfFile   = "copy-of"       // in a target: the ID of the original
-	completeFile = "copy-complete" // in a target that has had all rooms once
-	countFile    = "copy-rooms"    // in a backup: the minimum number of its rooms
-	ticketFile   = "copy-ticket"   // in the target of a move: random text
-	openingFile  = "copy-opening"  // in a target whose rooms are final: the mode, the ID of the original, and its own ID
-	movedFile    = "moved"         // in the source of a move: its ID, and the target's ticket
+	copyOfFile     = "copy-of"         // in a target: the ID of the original
+	completeFile   = "copy-complete"   // in a target that has had all rooms once
+	countFile      = "copy-rooms"      // in a backup: the minimum number of its rooms
+	consistentFile = "copy-consistent" // in a backup whose rooms are from one instant: a digest of their versions
+	ticketFile     = "copy-ticket"     // in the target of a move: random text
+	openingFile    = "copy-opening"    // in a target whose rooms are final: the mode, the ID of the original, and its own ID
+	movedFile      = "moved"           // in the source of a move: its ID, and the target's ticket
 
 	// closedPrefix begins the content of a closed store/id, and closedCopy or closedSource follows as the reason. That content is no valid
 	// ID, so no backend of any release starts on it.
@@ -38,7 +39,7 @@ const (
 )
 
 // copyMarks are the files in the folder "store" that record a copy's progress, in the order of their removal.
-var copyMarks = []string{ticketFile, countFile, completeFile, copyOfFile, openingFile}
+var copyMarks = []string{ticketFile, consistentFile, countFile, completeFile, copyOfFile, openingFile}
 
 // place is the source or the target bucket, together with the contents of its folder "store".
 type place struct {

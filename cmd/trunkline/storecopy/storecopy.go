@@ -35,10 +35,14 @@ const (
 type Copy struct {
 	Source, Target Bucket
 	Mode           Mode
+	// SourceIsSnapshot means that all reads of Source see one instant. A move needs a live source instead, which it freezes.
+	SourceIsSnapshot bool
 	// Parallel is the number of rooms that may be under way at once. It is at least 1.
 	Parallel int
 	// OnProgress is called after each room, by one goroutine at a time.
 	OnProgress func(Progress)
+	// OnWarning, if set, is told why the copy may not be consistent, before the target is opened to backends.
+	OnWarning func(string)
 }
 
 // Progress says which pass over the rooms is running, and how many of its rooms are done.
@@ -64,6 +68,8 @@ type Result struct {
 	Rooms   int   `json:"rooms"`
 	Written int   `json:"written"`
 	Bytes   int64 `json:"bytes"`
+	// Consistent means that this run has found the target's rooms to be from one instant, so that no post is lost or duplicated.
+	Consistent bool `json:"consistent"`
 	// WasDone means that an earlier run has already copied all rooms, and may have let backends in. The counts are then 0.
 	WasDone bool `json:"wasDone,omitempty"`
 	// HasNewID means that the target is open under another ID than the source's, so a cluster must be told to adopt it.
@@ -149,8 +155,19 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 	if _, err := target.mark(ctx, completeFile, "yes"); err != nil {
 		return copied, err
 	}
+	var warning string
+	if c.Mode != Move {
+		warning = c.inconsistency(rooms)
+	}
+	if warning != "" && c.OnWarning != nil {
+		c.OnWarning(warning)
+	}
 	if c.Mode == Backup {
-		return copied, target.recordCount(ctx, copied.Rooms)
+		copied.Consistent = warning == ""
+		if err := target.recordCount(ctx, copied.Rooms); err != nil {
+			return Result{}, err
+		}
+		return copied, rooms.recordConsistency(ctx, copied.Consistent)
 	}
 
 	id := newID(source.origin())
@@ -166,7 +183,9 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 	if err := target.beginOpening(ctx, c.Mode, source.origin(), id); err != nil {
 		return Result{}, err
 	}
-	return finish(ctx, source, target, rooms.result())
+	copied = rooms.result()
+	copied.Consistent = warning == ""
+	return finish(ctx, source, target, copied)
 }
 
 func finish(ctx context.Context, source, target *place, result Result) (Result, error) {
