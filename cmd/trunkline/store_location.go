@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
-	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/storecopy"
@@ -20,8 +18,8 @@ import (
 // maxProbedFolders limits the folders, or a database's prefixes, that are searched for stores to suggest after a wrong location.
 const maxProbedFolders = 32
 
-// looksLikeLogin matches USER:PASSWORD@HOST.
-var looksLikeLogin = regexp.MustCompile(`[^/\\:]{2,}:.*@`)
+// validLocations is the advice after an invalid --store or --to.
+const validLocations = "use a directory, a postgres:// URL, or a bucket's HTTP address such as https://BUCKET.s3.REGION.amazonaws.com"
 
 // storeFlags locate a store: its directory or URL, its prefix, and its table or S3 region. Credentials can come from environment variables,
 // because other users can read a process's arguments.
@@ -60,14 +58,16 @@ func (f *storeFlags) openToRead(ctx context.Context, w *cli) (listableBucket, er
 // open returns the location's bucket, which is a PostgreSQL database, an S3 bucket or a directory, depending on the address. The caller
 // passes it to closeBucket. Its errors never repeat an address, which may hold a password.
 func (f storeLocation) open(ctx context.Context) (listableBucket, error) {
-	_, err := os.Stat(f.Store)
-	exists := err == nil
-	switch {
-	case !exists && postgresAddress.MatchString(f.Store):
+	isLocal, isURL := isLocalPath(f.Store), strings.Contains(f.Store, "://")
+	isPostgres := postgresAddress.MatchString(f.Store) && (strings.HasPrefix(f.Store, "postgres") || !semicolonPairs.MatchString(f.Store))
+	switch form := remoteForm(f.Store); {
+	case !isLocal && isPostgres:
 		return f.openPostgres(ctx)
+	case !isLocal && !isURL && form != "":
+		return nil, usageErrorf("invalid %s: %s; this looks like %s, so begin it with ./ if it is a local directory", f.addressFlag, validLocations, form)
 	case f.Table != "":
 		return nil, usageErrorf("%s applies only to PostgreSQL; set %s to a postgres:// URL", f.tableFlag, f.addressFlag)
-	case strings.Contains(f.Store, "://") || !exists && looksLikeLogin.MatchString(f.Store):
+	case isURL:
 		return f.openS3()
 	}
 	return store.Dir(filepath.Join(f.Store, f.Prefix)), nil
@@ -102,8 +102,7 @@ func (f storeLocation) openS3() (listableBucket, error) {
 	address, err := url.Parse(f.Store)
 	switch {
 	case err != nil || address.Host == "" || address.Scheme != "http" && address.Scheme != "https":
-		return nil, usageErrorf("invalid %s: use a directory, a postgres:// URL, or a bucket's HTTP address such as https://BUCKET.s3.REGION.amazonaws.com",
-			f.addressFlag)
+		return nil, usageErrorf("invalid %s: %s", f.addressFlag, validLocations)
 	case address.User != nil || strings.ContainsAny(f.Store, "?#"):
 		return nil, usageErrorf("invalid %s: the address must have no user and no query; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", f.addressFlag)
 	}
