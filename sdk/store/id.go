@@ -81,6 +81,9 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 }
 
 func addAccessHint(err error) error {
+	if errors.Is(err, ErrNoConditionalWrites) {
+		return err
+	}
 	return fmt.Errorf("%w; make sure that the directory or bucket exists, and that this process may read, write and list it", err)
 }
 

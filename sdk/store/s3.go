@@ -39,6 +39,10 @@ type S3 struct {
 	HTTPClient *http.Client
 }
 
+// ErrNoConditionalWrites means that an S3 server has rejected a conditional PUT as not implemented.
+var ErrNoConditionalWrites = errors.New("the server does not support conditional writes (If-None-Match), which backends need; " +
+	"use it only for backups")
+
 // Create implements [Bucket]. It uploads the file with a conditional PUT, and returns [fs.ErrExist] if the file exists. If a retry finds a
 // file with the same data, which an attempt with a lost response may have written, that counts as success.
 func (s S3) Create(ctx context.Context, folder, name string, data []byte) error {
@@ -61,6 +65,17 @@ func (s S3) Create(ctx context.Context, folder, name string, data []byte) error 
 	return err
 }
 
+// Put uploads a file without a condition, and replaces any existing one. It is for backups on a server where Create fails with
+// [ErrNoConditionalWrites]. It cannot fence a writer.
+func (s S3) Put(ctx context.Context, folder, name string, data []byte) error {
+	if err := refuseHiddenLocation(ctx, s, s.Prefix, folder, name); err != nil {
+		return err
+	}
+	put := s3Request{bucket: s, method: http.MethodPut, key: s.key(folder, name), body: data, overwrites: true}
+	_, err := put.run(ctx)
+	return err
+}
+
 // Read implements [Bucket]. It downloads a file, or returns [fs.ErrNotExist] if the file is missing.
 func (s S3) Read(ctx context.Context, folder, name string) ([]byte, error) {
 	get := s3Request{bucket: s, method: http.MethodGet, key: s.key(folder, name)}
@@ -80,9 +95,20 @@ func (s S3) Delete(ctx context.Context, folder, name string) error {
 func (s S3) List(ctx context.Context, folder string) (names []string, err error) {
 	ctx, cancel := withDefaultDeadline(ctx)
 	defer cancel()
-	names, _, err = s.list(ctx, s.key(folder, "")+"/", false)
+	files, _, err := s.list(ctx, s.key(folder, "")+"/", false)
+	for _, file := range files {
+		names = append(names, file.name())
+	}
 	return names, err
 }
+
+// s3Object is a file in a listing.
+type s3Object struct {
+	Key  string
+	Size int64
+}
+
+func (o s3Object) name() string { return path.Base(o.Key) }
 
 // Folders implements [FolderLister]. It returns the names of the folders below s.Prefix. The default deadline applies to each page.
 func (s S3) Folders(ctx context.Context) ([]string, error) {
@@ -90,9 +116,9 @@ func (s S3) Folders(ctx context.Context) ([]string, error) {
 	return folders, err
 }
 
-// list reads all pages of an S3 listing, and returns the base names of the files below a prefix. If grouped is set, it returns the name
+// list reads all pages of an S3 listing, and returns the files below a prefix. If grouped is set, it returns the name
 // of each folder there instead of that folder's files.
-func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folders []string, err error) {
+func (s S3) list(ctx context.Context, prefix string, grouped bool) (files []s3Object, folders []string, err error) {
 	for query, seen := (url.Values{}), map[string]bool{}; ; {
 		if grouped {
 			query.Set("delimiter", "/")
@@ -112,7 +138,7 @@ func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folde
 
 		var page struct {
 			XMLName               xml.Name `xml:"ListBucketResult"`
-			Keys                  []string `xml:"Contents>Key"`
+			Contents              []s3Object
 			Folders               []string `xml:"CommonPrefixes>Prefix"`
 			IsTruncated           bool
 			NextContinuationToken string
@@ -121,9 +147,7 @@ func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folde
 			return nil, nil, fmt.Errorf("list %s: %w; check the bucket's URL", prefix, err)
 		}
 
-		for _, key := range page.Keys {
-			files = append(files, path.Base(key))
-		}
+		files = append(files, page.Contents...)
 		for _, folder := range page.Folders {
 			folders = append(folders, path.Base(folder))
 		}
@@ -133,9 +157,9 @@ func (s S3) list(ctx context.Context, prefix string, grouped bool) (files, folde
 			return files, folders, nil
 		case page.NextContinuationToken != "":
 			query = url.Values{"continuation-token": {page.NextContinuationToken}}
-		case len(page.Keys) > 0:
+		case len(page.Contents) > 0:
 			// The server has truncated the listing without a token, so continue after its last key.
-			query = url.Values{"start-after": {page.Keys[len(page.Keys)-1]}}
+			query = url.Values{"start-after": {page.Contents[len(page.Contents)-1].Key}}
 		}
 	}
 }

@@ -63,11 +63,15 @@ type s3Request struct {
 	query  url.Values
 	body   []byte
 
+	overwrites bool // a PUT has no condition
+
 	// mayHaveSucceeded is set after a failed attempt that the server may have executed.
 	mayHaveSucceeded bool
 	// hasVersion is set if the response has named a version of the file.
 	hasVersion bool
 }
+
+func (r *s3Request) isConditional() bool { return r.method == http.MethodPut && !r.overwrites }
 
 // run sends the request to S3, and returns the body of the response. It retries temporary failures with growing pauses, until maxAttempts
 // or the deadline, and replaces rejected credentials from a cache once. It returns fs.ErrExist if a file to create exists, and
@@ -130,7 +134,7 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	if err != nil {
 		return nil, err
 	}
-	if r.method == http.MethodPut {
+	if r.isConditional() {
 		req.Header.Set("If-None-Match", "*")
 	}
 	if credentials.AccessKey != "" {
@@ -164,6 +168,9 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 
 	var failure struct{ Code string }
 	_ = xml.Unmarshal(data, &failure) // keep only the code, because the rest of the body may quote the request's credentials
+	if r.isConditional() && (resp.StatusCode == http.StatusNotImplemented || failure.Code == "NotImplemented") {
+		return nil, fmt.Errorf("PUT %s: status %d: %w", address.Path, resp.StatusCode, ErrNoConditionalWrites)
+	}
 	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16)
 	return nil, &statusError{
 		request: r.method + " " + address.Path, status: resp.StatusCode, code: failure.Code,
@@ -172,12 +179,12 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 }
 
 // isTemporary reports whether an error of send that is not a statusError may disappear within seconds. All may, except an untrusted
-// certificate, an unknown host, a wrong scheme, errGoogle, and a file that exists or is missing.
+// certificate, an unknown host, a wrong scheme, errGoogle, ErrNoConditionalWrites, and a file that exists or is missing.
 func isTemporary(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	dns, _ := errors.AsType[*net.DNSError](err)
 	unknownHost := dns != nil && dns.IsNotFound
-	return !untrusted && !unknownHost && !errors.Is(err, http.ErrSchemeMismatch) &&
+	return !untrusted && !unknownHost && !errors.Is(err, http.ErrSchemeMismatch) && !errors.Is(err, ErrNoConditionalWrites) &&
 		!errors.Is(err, errGoogle) && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist)
 }
 

@@ -44,7 +44,25 @@ func (p *place) call(ctx context.Context, verb string, answer error, call func(c
 }
 
 func (p *place) Create(ctx context.Context, folder, name string, data []byte) error {
-	return p.call(ctx, "write to", fs.ErrExist, func(ctx context.Context) error { return p.Bucket.Create(ctx, folder, name, data) })
+	return p.call(ctx, "write to", fs.ErrExist, func(ctx context.Context) error {
+		s3, isS3 := p.Bucket.(store.S3)
+		if !p.lacksConditions.Load() {
+			err := p.Bucket.Create(ctx, folder, name, data)
+			if !isS3 || !p.mayOverwrite || !errors.Is(err, store.ErrNoConditionalWrites) {
+				return err
+			}
+			p.lacksConditions.Store(true)
+		}
+		return s3.Put(ctx, folder, name, data)
+	})
+}
+
+func (p *place) Sizes(ctx context.Context, folder string) (sizes map[string]int64, err error) {
+	err = p.call(ctx, "list", nil, func(ctx context.Context) error {
+		sizes, err = p.Bucket.Sizes(ctx, folder)
+		return err
+	})
+	return sizes, err
 }
 
 func (p *place) Read(ctx context.Context, folder, name string) (data []byte, err error) {

@@ -21,7 +21,7 @@ func (p *place) prepare(ctx context.Context) error {
 	return p.load(ctx)
 }
 
-// claim marks a target as a copy of the source's store, closes it to backends, and checks that its server does not overwrite files. It
+// claim marks a target as a copy of the source's store, closes it to backends, and checks its server if backends are to use it. It
 // accepts only an empty target, an earlier copy of the same store, or the place from which that store has moved.
 func (p *place) claim(ctx context.Context, source *place) (err error) {
 	origin := source.origin()
@@ -54,6 +54,9 @@ func (p *place) claim(ctx context.Context, source *place) (err error) {
 		if err := p.close(ctx, closedCopy); err != nil {
 			return err
 		}
+	}
+	if p.mayOverwrite {
+		return nil
 	}
 	return p.checkCreate(ctx)
 }
@@ -112,7 +115,7 @@ func (p *place) requireNoRooms(ctx context.Context) error {
 func (p *place) checkCreate(ctx context.Context) error {
 	err := p.Create(ctx, storeFolder, copyOfFile, []byte(p.marks[copyOfFile]+"\n\n")) // equal bytes could pass for a retry
 	if err == nil {
-		return errors.New("the target overwrites existing files; use a server that supports If-None-Match")
+		return errors.New("the target overwrites existing files; use a server that supports conditional writes (If-None-Match)")
 	} else if errors.Is(err, fs.ErrExist) {
 		return nil
 	}

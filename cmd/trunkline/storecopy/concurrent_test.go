@@ -148,3 +148,44 @@ func TestFarTargetGetsManyRoomsAtOnceUnlessTheyAreLarge(t *testing.T) {
 		})
 	}
 }
+
+func TestBytesInFlightAreBoundedInAnyOrder(t *testing.T) {
+	const large = parallelBytes/4 + 1
+	synctest.Test(t, func(t *testing.T) {
+		source, target, isLarge := newMemory(), newMemory(), map[string]bool{}
+		for id := range wire.RoomID(26) {
+			content := []byte("small")
+			if id >= 20 {
+				content, isLarge[folderOf(id)+"/0000000000000002"] = make([]byte, large), true
+			}
+			testenv.Check(t, open(t, source, id, 7).Commit(t.Context(), store.State{Content: content}))
+		}
+		var mu sync.Mutex
+		var reading, most int
+		add := func(n int) {
+			mu.Lock()
+			defer mu.Unlock()
+			reading += n
+			most = max(most, reading)
+		}
+		slowReads := func(verb, path string) error {
+			if verb == "read" && isLarge[path] {
+				add(1)
+				defer add(-1)
+			}
+			time.Sleep(time.Second)
+			return nil
+		}
+		for _, where := range []string{"source", "target"} {
+			most = 0
+			job := Copy{Source: hooked{source, slowReads}, Target: hooked{target, slowReads}, Mode: Backup, Parallel: 16, OnProgress: func(Progress) {}}
+			_, err := job.Run(t.Context())
+			if err != nil || most != 3 {
+				t.Errorf("with large rooms in the %s, %d were read at once, want 3 (error %v)", where, most, err)
+			}
+			for id := range wire.RoomID(26) {
+				testenv.Check(t, open(t, source, id, 8).Delete(t.Context()))
+			}
+		}
+	})
+}

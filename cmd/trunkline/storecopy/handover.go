@@ -57,8 +57,8 @@ func freezeAll(ctx context.Context, source *place, passes passes) ([]wire.RoomID
 			return ids, nil
 		}
 
-		err = passes.run(ctx, Closing, left, func(ctx context.Context, id wire.RoomID) (int, error) {
-			return 0, store.Freeze(ctx, source, id)
+		err = passes.run(ctx, Closing, left, func(ctx context.Context, id wire.RoomID) error {
+			return store.Freeze(ctx, source, id)
 		})
 		if err != nil {
 			return nil, err

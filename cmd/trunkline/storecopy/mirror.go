@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -20,6 +22,7 @@ import (
 type mirror struct {
 	source, target *place
 	passes         passes
+	budget         *semaphore.Weighted // in bytes
 
 	mu    sync.Mutex // guards the fields below
 	rooms map[wire.RoomID]copiedRoom
@@ -43,7 +46,7 @@ type version struct {
 func versionOf(s store.Snapshot) version { return version{s.Epoch, s.Number, s.Files[0].Name} }
 
 func newMirror(source, target *place, passes passes) *mirror {
-	return &mirror{source: source, target: target, passes: passes, rooms: map[wire.RoomID]copiedRoom{}}
+	return &mirror{source: source, target: target, passes: passes, budget: semaphore.NewWeighted(parallelBytes), rooms: map[wire.RoomID]copiedRoom{}}
 }
 
 // update makes one pass that copies the source's rooms, whose sorted IDs it gets, to the target. It first removes the target's folders
@@ -90,7 +93,7 @@ func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 		}
 	}
 
-	folder := "room-" + id.String()
+	folder := folderOf(id)
 	names, err := m.target.List(ctx, folder)
 	if err != nil {
 		return err
@@ -102,36 +105,41 @@ func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 	return m.deleteFiles(ctx, folder, names)
 }
 
-func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) (size int, err error) {
+func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) error {
+	release, err := m.reserve(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	snapshot, err := store.ReadSnapshot(ctx, m.source, id)
 	if errors.Is(err, store.ErrNoRoom) {
-		return 0, m.dropRoom(ctx, id)
+		return m.dropRoom(ctx, id)
 	} else if err != nil {
-		return 0, err
-	}
-	for _, file := range snapshot.Files {
-		size += len(file.Data)
+		return err
 	}
 
 	m.mu.Lock()
 	before, isKnown := m.rooms[id]
 	m.mu.Unlock()
 	if isKnown && before.version == versionOf(snapshot) {
-		return size, nil
+		return nil
 	}
 
 	isWritten, err := m.writeRoom(ctx, id, snapshot)
 	if err != nil {
-		return size, err
+		return err
 	}
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.rooms[id] = copiedRoom{versionOf(snapshot), isWritten || before.isWritten, snapshot.HasContent && !snapshot.IsFrozen}
 	if isWritten {
-		m.bytes += int64(size)
+		for _, file := range snapshot.Files {
+			m.bytes += int64(len(file.Data))
+		}
 	}
-	return size, nil
+	return nil
 }
 
 // writeRoom writes a room's snapshot to the target unless it is there already, and reports whether it has written. It fails if the target

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -45,6 +46,10 @@ var copyMarks = []string{ticketFile, consistentFile, countFile, completeFile, co
 type place struct {
 	Bucket
 	role string // "source" or "target", for errors
+
+	// mayOverwrite is set for the target of a backup. No backend runs there, so its server needs no conditional writes.
+	mayOverwrite    bool
+	lacksConditions atomic.Bool // its server has rejected one
 
 	id    wire.StoreID      // 0 unless store/id has an ID
 	marks map[string]string // the trimmed content of the marks and of store/id, if they exist

@@ -39,6 +39,16 @@ func (m memory) Folders(ctx context.Context) (folders []string, err error) {
 	return folders, nil
 }
 
+func (m memory) Sizes(ctx context.Context, folder string) (map[string]int64, error) {
+	names, err := m.List(ctx, folder)
+	sizes := map[string]int64{}
+	for _, name := range names {
+		data, _ := m.Read(ctx, folder, name)
+		sizes[name] = int64(len(data))
+	}
+	return sizes, err
+}
+
 // clone shares the names of the folders, which only ever hold too many.
 func (m memory) clone() memory { return memory{m.Clone(), m.folders} }
 

@@ -13,10 +13,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Bucket is a [store.Bucket] that can also list its folders, and thereby its rooms.
+// Bucket is a [store.Bucket] that can also list its folders, and thereby its rooms, and the sizes of a folder's files.
 type Bucket interface {
 	store.Bucket
 	store.FolderLister
+	Sizes(ctx context.Context, folder string) (map[string]int64, error)
 }
 
 // Mode is the kind of a copy: a backup, a move or a restore. It decides which of the two stores backends can use afterwards.
@@ -86,7 +87,7 @@ func (e SourceError) Unwrap() error { return e.error }
 // target, Run only completes that step, and sets WasDone.
 func (c Copy) Run(ctx context.Context) (Result, error) {
 	source := &place{Bucket: c.Source, role: "source"}
-	target := &place{Bucket: c.Target, role: "target"}
+	target := &place{Bucket: c.Target, role: "target", mayOverwrite: c.Mode == Backup}
 	ids, err := source.rooms(ctx)
 	if err != nil && !source.hasMoved(ctx) { // an interrupted move may leave an empty store without store/id
 		return Result{}, SourceError{err}

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { FencedError, directoryBucket, openStore, s3Bucket } from "../backend/backend.js";
 import { sign } from "../backend/store/s3-credentials.js";
+import { checkStore } from "../backend/store/store.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
 import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";
@@ -104,6 +105,14 @@ test("an S3 request is retried if the server closes its connection", async (t) =
   await once(server, "listening");
   const bucket = s3Bucket({ url: `http://127.0.0.1:${server.address().port}`, accessKey: "a", secretKey: "s" });
   assert.equal(await bucket.create("room-1", "first", Buffer.from("data")), true);
+});
+
+test("an S3 server without conditional writes is named as such", async (t) => {
+  const server = createServer((request, response) => response.writeHead(request.method === "PUT" ? 501 : 404).end()).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const bucket = s3Bucket({ url: `http://127.0.0.1:${server.address().port}`, accessKey: "a", secretKey: "s" });
+  await assert.rejects(checkStore(bucket), /conditional writes .* only for backups$/);
 });
 
 test("the signature matches the example GET Object of the Amazon S3 API reference", () => {

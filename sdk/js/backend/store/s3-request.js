@@ -3,6 +3,7 @@
 import { fetchThroughProxy } from "../network/proxied.js";
 import { sign } from "./s3-credentials.js";
 import { MAX_RECORD } from "./record.js";
+import { SetupError } from "./store.js";
 import { nthPause } from "../pacing/backoff.js";
 /** @import { CredentialsSource, Keys } from "./s3-credentials.js" */
 
@@ -19,6 +20,7 @@ const RESPONSE_TIMEOUT_MS = 4000, UPLOAD_BYTES_PER_MS = 100;
 const MAX_ATTEMPTS = 9, FIRST_PAUSE_MS = 50, MAX_PAUSE_MS = 2000;
 const TEMPORARY = [408, 429, 500, 502, 503, 504, "ConditionalRequestConflict", "OperationAborted", "RequestTimeout"];
 const REJECTED_CREDENTIALS = [401, 403, "ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
+const NO_CONDITIONAL_WRITES = "the server does not support conditional writes (If-None-Match), which backends need; use it only for backups";
 const GOOGLE = "a bucket of Google Cloud Storage is unsupported, because it ignores If-None-Match in writes; use another S3 server or a shared directory";
 
 /**
@@ -140,6 +142,7 @@ export class S3Request {
     const { status } = response;
     if (status === expected) return;
     const code = /<Code>(\w{1,64})</.exec(String(data))?.[1] ?? ""; // the rest of the body may quote the request's credentials
+    if (body && (status === 501 || code === "NotImplemented")) throw new SetupError(`${operation}: status ${status}: ${NO_CONDITIONAL_WRITES}`);
     const retryAfterMs = Math.max(1000 * Number(response.headers.get("retry-after")) || 0, 0);
     throw new Failure(`${operation}: status ${status} ${code}; ${hint(status, code, keys)}`, { status, code, retryAfterMs });
   }
