@@ -12,10 +12,11 @@ import (
 )
 
 type storeCommand struct {
-	List  storeListCommand  `cmd:"" help:"List the saved rooms, with the start of their content."`
-	Show  storeShowCommand  `cmd:"" help:"Print a saved room's content, kind, alarm and epoch."`
-	Claim storeClaimCommand `cmd:"" help:"Give a room that was saved without a name its name, or delete it."`
-	Copy  storeCopyCommand  `cmd:"" help:"Back up, move or restore a store, between directories, PostgreSQL and S3."`
+	List    storeListCommand    `cmd:"" help:"List the saved rooms, with the start of their content."`
+	Show    storeShowCommand    `cmd:"" help:"Print a saved room's content, kind, alarm and epoch."`
+	Claim   storeClaimCommand   `cmd:"" help:"Give a room that was saved without a name its name, or delete it."`
+	Discard storeDiscardCommand `cmd:"" help:"Accept the loss of rooms whose state is missing, so that they start empty."`
+	Copy    storeCopyCommand    `cmd:"" help:"Back up, move or restore a store, between directories, PostgreSQL and S3."`
 }
 
 type storeListCommand struct {

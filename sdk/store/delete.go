@@ -74,9 +74,9 @@ func (w *Writer) DeleteLeaving(ctx context.Context, remains Remains) (err error)
 	return nil
 }
 
-// createTombstone finishes any pending write, commits the record that marks the room as deleted, and returns the older records, name files
-// and temporary files, which are now obsolete. It lists them before the commit, whose success then proves that none belongs to a later
-// writer.
+// createTombstone finishes any pending write, commits the record that marks the room as deleted, and returns the older records, name files,
+// markers and temporary files, which are now obsolete. It lists them before the commit, whose success then proves that none belongs to
+// a later writer.
 func (w *Writer) createTombstone(ctx context.Context, tombstone State) ([]string, error) {
 	if w.pending != nil {
 		if err := w.createPending(ctx); err != nil {
@@ -88,14 +88,24 @@ func (w *Writer) createTombstone(ctx context.Context, tombstone State) ([]string
 	if err != nil {
 		return nil, err
 	}
-	files = slices.DeleteFunc(files, func(file string) bool {
-		if number, ok := recordNumber(file); ok {
-			return number >= w.next
-		}
-		return !isNameFile(file) && !strings.HasPrefix(file, tempPrefix)
-	})
-	slices.Sort(files)
+	if w.marker != "" && !slices.Contains(files, w.marker) { // it is still being written in the background
+		files = append(files, w.marker)
+	}
+	files = obsoleteFiles(files, w.next)
 
 	w.pending = record{kind: kindSeal, epoch: w.epoch, state: tombstone}.encode()
 	return files, w.createPending(ctx)
+}
+
+// obsoleteFiles returns, in ascending order, the files that a tombstone with the given number replaces.
+func obsoleteFiles(files []string, tombstone uint64) []string {
+	files = slices.DeleteFunc(files, func(file string) bool {
+		if number, ok := recordNumber(file); ok {
+			return number >= tombstone
+		}
+		_, isMarker := markerNumber(file)
+		return !isMarker && !isNameFile(file) && !strings.HasPrefix(file, tempPrefix)
+	})
+	slices.Sort(files)
+	return files
 }

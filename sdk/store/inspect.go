@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,8 +109,8 @@ func parseID(text string) (id wire.RoomID, ok bool) {
 	return id, err == nil && id.String() == text
 }
 
-// ReadRoom returns the last commit of a room, or [ErrNoRoom]. Unlike [Open], it only reads, so the room's backend may go on
-// committing meanwhile.
+// ReadRoom returns the last commit of a room, or [ErrNoRoom] or [ErrStateLost]. Unlike [Open], it only reads, so the room's backend may
+// go on committing meanwhile.
 //
 // An ID works with any bucket. For a name, ReadRoom searches all rooms of a [FolderLister], so in a large store pass the ID from
 // [wire.RoomOf]. It fails if several rooms have the name.
@@ -181,6 +182,7 @@ type storedRoom struct {
 	record record
 	file   []byte
 
+	marked   uint64 // the number of its newest marker, or 0
 	isFrozen bool
 }
 
@@ -191,13 +193,16 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedR
 	var listed uint64 // the newest record of the previous listing
 	var read uint64   // the record that room comes from, or 0
 	for range maxReadAttempts {
-		numbers, nameFile, err := listFolder(ctx, bucket, folder)
+		files, err := listFiles(ctx, bucket, folder)
 		if err != nil {
 			return storedRoom{}, "", err
-		} else if len(numbers) == 0 {
-			return storedRoom{}, "", ErrNoRoom
+		} else if len(files.numbers) == 0 {
+			if err := checkState(ctx, bucket, folder, files, nil); !errors.Is(err, errRaced) {
+				return storedRoom{}, "", cmp.Or(err, ErrNoRoom)
+			}
+			continue
 		}
-		newest := slices.Max(numbers)
+		newest, nameFile := files.newest(), files.nameFile
 		if newest == read {
 			return room, nameFile, nil
 		}
@@ -210,7 +215,7 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedR
 		}
 		listed = newest
 
-		later, err := readRoomAt(ctx, bucket, folder, target)
+		later, err := readRoomAt(ctx, bucket, folder, files, target)
 		switch {
 		case errors.Is(err, errRaced):
 		case err != nil:
@@ -225,13 +230,16 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedR
 }
 
 // readRoomAt returns the room as of the record with the given number. If that record holds no state, it reads the earlier state to which
-// the record points, if any. It returns errRaced if a writer has deleted one of these records.
-func readRoomAt(ctx context.Context, bucket Bucket, folder string, number uint64) (storedRoom, error) {
+// the record points, if any. It returns errRaced if a writer has deleted one of these records since the listing.
+func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing, number uint64) (storedRoom, error) {
 	r, file, err := readRecordFile(ctx, bucket, folder, number)
+	if err == nil && number == files.newest() {
+		err = checkState(ctx, bucket, folder, files, &r)
+	}
 	if err != nil {
 		return storedRoom{}, err
 	}
-	room := storedRoom{Room: Room{Epoch: r.epoch}, number: number, record: r, file: file}
+	room := storedRoom{Room: Room{Epoch: r.epoch}, number: number, record: r, file: file, marked: files.marked}
 	if r.kind == kindSeal && r.base == 0 {
 		// A seal without a base means that the room has no state. Only its content tells a deleted room from one without a commit.
 		room.Deleted = string(r.state.Content) == tombstoneContent

@@ -20,6 +20,8 @@ type Snapshot struct {
 	Folder string
 	// Files has the file with the room's name, if any, and then one record.
 	Files []File
+	// Marker names the empty file that marks the room as saved, if it has one. A copy must create it after Files.
+	Marker string
 	// Epoch and Number are those of the record. A later commit has a higher epoch, or the same one and a higher number.
 	Epoch  wire.Epoch
 	Number uint64
@@ -62,6 +64,9 @@ func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, 
 		} else if name != "" {
 			snapshot.Files = []File{{nameFile, []byte(name)}}
 		}
+	}
+	if snapshot.HasContent && room.marked > 0 && room.marked <= room.number {
+		snapshot.Marker = markerName(room.marked)
 	}
 	snapshot.Files = append(snapshot.Files, File{recordName(room.number), room.file})
 	return snapshot, nil

@@ -65,6 +65,7 @@ type Writer struct {
 	pending  []byte // the record that a failed Create may have written as next
 	nameFile string // the file with the room's name, or empty
 	name     string // its content, or empty
+	marker   string // the file that marks the room as saved, or empty
 	deletion deletion
 
 	inherited Remains // of a deleted room; they pass from seal to seal until the next commit
@@ -74,16 +75,17 @@ func folderName(room wire.RoomID) string { return folderPrefix + room.String() }
 
 // Exists reports whether a room was ever opened, even if it was deleted since. Unlike [Open], it writes nothing.
 func Exists(ctx context.Context, bucket Bucket, room wire.RoomID) (bool, error) {
-	numbers, _, err := listFolder(ctx, bucket, folderName(room))
+	files, err := listFiles(ctx, bucket, folderName(room))
 	if err != nil {
 		return false, fmt.Errorf("look for stored room %v: %w", room, err)
 	}
-	return len(numbers) > 0, nil
+	return len(files.numbers) > 0 || files.lacksState(nil), nil
 }
 
 // Open fences all earlier writers of a room, deletes the room's obsolete records, and returns a Writer for the given epoch and the last
 // committed state. State.Content is nil if the room has no commit. Open returns an *[EpochError] if the room was opened with a higher
-// epoch. It tries again if another backend writes the room at the same time, and fails after 32 attempts.
+// epoch. It returns [ErrStateLost] if the last commit is missing. It tries again if another backend writes the room at the same time, and
+// fails after 32 attempts.
 func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch) (*Writer, State, error) {
 	for attempt := 1; ; attempt++ {
 		w := &Writer{bucket: bucket, folder: folderName(room), epoch: epoch}
@@ -98,28 +100,32 @@ func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch
 }
 
 func (w *Writer) open(ctx context.Context) (State, error) {
-	numbers, nameFile, err := listFolder(ctx, w.bucket, w.folder)
+	files, err := listFiles(ctx, w.bucket, w.folder)
 	if err != nil {
 		return State{}, err
 	}
 
-	var last uint64
+	last, nameFile := files.newest(), files.nameFile
 	var loaded record
-	if len(numbers) > 0 {
-		last = slices.Max(numbers)
-		newest, err := readRecord(ctx, w.bucket, w.folder, last)
+	if len(files.numbers) > 0 {
+		loaded, err = readRecord(ctx, w.bucket, w.folder, last)
 		if err != nil {
 			return State{}, err
 		}
-		if newest.epoch > w.epoch {
-			return State{}, &EpochError{newest.epoch}
+		if loaded.epoch > w.epoch {
+			return State{}, &EpochError{loaded.epoch}
 		}
 		w.current = last
-		loaded = newest
-		if newest.kind == kindSeal {
-			w.current = newest.base
-			w.inherited = newest.state.remains()
+		if loaded.kind == kindSeal {
+			w.current = loaded.base
+			w.inherited = loaded.state.remains()
 		}
+	}
+	if err := checkState(ctx, w.bucket, w.folder, files, &loaded); err != nil {
+		return State{}, err
+	}
+	if w.current > 0 && files.marked > 0 { // without a state, the marker belongs to a deleted room
+		w.marker = markerName(files.marked)
 	}
 
 	older, name, err := w.createSeal(ctx, last+1, nameFile)
@@ -227,6 +233,7 @@ func (w *Writer) Commit(ctx context.Context, state State) error {
 	if err != nil {
 		return fmt.Errorf("commit %s: %w", w.folder, err)
 	}
+	w.createMarker(ctx)
 	return nil
 }
 
@@ -260,21 +267,6 @@ func (w *Writer) expectFile(ctx context.Context, name string, want []byte) error
 		return ErrFenced
 	}
 	return err
-}
-
-// listFolder returns the numbers of the records in a room's folder in ascending order, and the name of the newest file that holds the
-// room's name, or "" if there is none.
-func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, nameFile string, err error) {
-	names, err := bucket.List(ctx, folder)
-	for _, name := range names {
-		if number, ok := recordNumber(name); ok {
-			numbers = append(numbers, number)
-		} else if isNameFile(name) {
-			nameFile = max(nameFile, name)
-		}
-	}
-	slices.Sort(numbers)
-	return numbers, nameFile, err
 }
 
 func readRecord(ctx context.Context, bucket Bucket, folder string, number uint64) (record, error) {

@@ -109,7 +109,7 @@ func TestOnlyOneSealAndTwoStatesRemain(t *testing.T) {
 		for range commits {
 			testenv.Check(t, w.Commit(t.Context(), sample))
 		}
-		if got, want := len(filesOf(t, bucket)), 2+min(commits, 1); got != want {
+		if got, want := len(filesOf(t, bucket)), 3+min(commits, 1); got != want { // with the marker
 			t.Errorf("epoch %d: the bucket has %d files, want %d", epoch, got, want)
 		}
 	}

@@ -2,7 +2,7 @@ package mutants
 
 var storeMutants = []mutant{
 	{"an opener seals the room", "sdk/store/store.go", "w.createSeal(ctx, last+1,", "w.createSeal(ctx, last+2,", "sdk/store", "100000"},
-	{"an opener stops at a higher epoch", "sdk/store/store.go", "newest.epoch > w.epoch", "false", "sdk/store", "100000"},
+	{"an opener stops at a higher epoch", "sdk/store/store.go", "loaded.epoch > w.epoch", "false", "sdk/store", "100000"},
 	{"an opener's seal is the newest record", "sdk/store/store.go", "slices.Max(numbers) != number", "false", "sdk/store", "100000"},
 	{"a commit needs a free number", "sdk/store/store.go", "err = w.expectFile(ctx, recordName(w.next), w.pending)", "err = nil", "sdk/store", "100000"},
 	{"a commit needs the writer's seal", "sdk/store/store.go", "err = w.expectFile(ctx, w.sealName, w.seal)", "", "sdk/store", "100000"},

@@ -10,16 +10,15 @@ import (
 // found in the target, and as read back.
 const parallelBytes = 64 << 20
 
-// reserve blocks until the budget has space for the largest file that either store has of a room. The caller calls release when it no
-// longer holds the room's files.
-func (m *mirror) reserve(ctx context.Context, id wire.RoomID) (release func(), err error) {
+// listing has the sizes of a folder's files, by name.
+type listing = map[string]int64
+
+// reserve blocks until the budget has space for the largest file in a room's listings. The caller calls release when it no longer holds
+// the room's files.
+func (m *mirror) reserve(ctx context.Context, listings ...listing) (release func(), err error) {
 	var largest int64
-	for _, side := range []*place{m.source, m.target} {
-		sizes, err := side.Sizes(ctx, folderOf(id))
-		if err != nil {
-			return nil, err
-		}
-		for _, size := range sizes {
+	for _, files := range listings {
+		for _, size := range files {
 			largest = max(largest, size)
 		}
 	}

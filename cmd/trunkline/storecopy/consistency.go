@@ -22,7 +22,7 @@ const (
 // inconsistency returns a warning unless the rooms that a backup or restore has copied are known to be from one instant.
 func (c Copy) inconsistency(rooms *mirror) (warning string) {
 	source := rooms.source
-	isBackup := !source.isOpen() && !source.has(movedFile)
+	isBackup := source.isBackup()
 	switch {
 	case isBackup && !source.has(consistentFile):
 		return warnUnmarkedBackup

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -36,14 +37,17 @@ type copiedRoom struct {
 	mayChange bool // the source's room has content, and is not frozen
 }
 
-// version identifies one snapshot of a room by its epoch, commit number and first file's name, because a snapshot's files never change.
+// version identifies one snapshot of a room by its epoch, commit number and the names of its other files, because a snapshot's files never change.
 type version struct {
 	epoch     wire.Epoch
 	number    uint64
 	firstFile string
+	marker    string
 }
 
-func versionOf(s store.Snapshot) version { return version{s.Epoch, s.Number, s.Files[0].Name} }
+func versionOf(s store.Snapshot) version {
+	return version{s.Epoch, s.Number, s.Files[0].Name, s.Marker}
+}
 
 func newMirror(source, target *place, passes passes) *mirror {
 	return &mirror{source: source, target: target, passes: passes, budget: semaphore.NewWeighted(parallelBytes), rooms: map[wire.RoomID]copiedRoom{}}
@@ -79,7 +83,7 @@ func (m *mirror) update(ctx context.Context, name Pass, ids []wire.RoomID) error
 // It fails if the room has content.
 func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 	found, err := store.ReadSnapshot(ctx, m.target, id)
-	if err != nil && !errors.Is(err, store.ErrNoRoom) {
+	if err != nil && !errors.Is(err, store.ErrNoRoom) && !errors.Is(err, store.ErrStateLost) {
 		return fmt.Errorf("look at a room that only the target has: %w", err)
 	} else if found.HasContent {
 		// Keep the room, so that a source that was emptied by mistake does not empty its backup too.
@@ -106,14 +110,24 @@ func (m *mirror) dropRoom(ctx context.Context, id wire.RoomID) error {
 }
 
 func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) error {
-	release, err := m.reserve(ctx, id)
+	inSource, err := m.source.Sizes(ctx, folderOf(id))
+	if err != nil {
+		return err
+	}
+	inTarget, err := m.target.Sizes(ctx, folderOf(id))
+	if err != nil {
+		return err
+	}
+	release, err := m.reserve(ctx, inSource, inTarget)
 	if err != nil {
 		return err
 	}
 	defer release()
 
 	snapshot, err := store.ReadSnapshot(ctx, m.source, id)
-	if errors.Is(err, store.ErrNoRoom) {
+	// An interrupted backup can leave the name of a new room without its record. If a backup has lost a record, its count shows that.
+	isUnfinished := errors.Is(err, store.ErrStateLost) && m.source.isBackup() && hasOnlyNames(inSource)
+	if errors.Is(err, store.ErrNoRoom) || isUnfinished {
 		return m.dropRoom(ctx, id)
 	} else if err != nil {
 		return err
@@ -126,7 +140,7 @@ func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) error {
 		return nil
 	}
 
-	isWritten, err := m.writeRoom(ctx, id, snapshot)
+	isWritten, err := m.writeRoom(ctx, id, snapshot, slices.Collect(maps.Keys(inTarget)))
 	if err != nil {
 		return err
 	}
@@ -142,13 +156,18 @@ func (m *mirror) copyRoom(ctx context.Context, id wire.RoomID) error {
 	return nil
 }
 
+func hasOnlyNames(files listing) bool {
+	for name := range files {
+		if !strings.HasPrefix(name, "name") && !strings.HasPrefix(name, "tmp-") {
+			return false
+		}
+	}
+	return true
+}
+
 // writeRoom writes a room's snapshot to the target unless it is there already, and reports whether it has written. It fails if the target
 // has a later commit. It removes the room's other files only afterwards, so that an interruption leaves one version or the other.
-func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.Snapshot) (isWritten bool, err error) {
-	names, err := m.target.List(ctx, snapshot.Folder)
-	if err != nil {
-		return false, err
-	}
+func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.Snapshot, names []string) (isWritten bool, err error) {
 	isEqual := false
 	if len(names) > 0 {
 		isEqual, err = m.compare(ctx, id, snapshot)
@@ -163,6 +182,13 @@ func (m *mirror) writeRoom(ctx context.Context, id wire.RoomID, snapshot store.S
 			continue
 		}
 		if err := m.writeFile(ctx, snapshot.Folder, file); err != nil {
+			return false, err
+		}
+	}
+	if i := slices.Index(names, snapshot.Marker); i >= 0 {
+		names = slices.Delete(names, i, i+1)
+	} else if snapshot.Marker != "" {
+		if err := m.writeFile(ctx, snapshot.Folder, store.File{Name: snapshot.Marker, Data: []byte{}}); err != nil {
 			return false, err
 		}
 	}

@@ -89,6 +89,9 @@ func (p *place) isOpen() bool {
 	return p.id != 0 || !p.has(idFile) && !p.has(copyOfFile)
 }
 
+// isBackup reports whether a source that has passed checkSource is a backup.
+func (p *place) isBackup() bool { return !p.isOpen() && !p.has(movedFile) }
+
 func (p *place) isClosed() bool { return strings.HasPrefix(p.marks[idFile], closedPrefix) }
 
 // origin returns the store ID under which backends have written the rooms, or 0 if they had none. That is an open store's own ID, a moved

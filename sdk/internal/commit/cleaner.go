@@ -2,6 +2,8 @@ package commit
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
@@ -17,14 +19,17 @@ type cleaner struct {
 	store.Bucket
 	wg *sync.WaitGroup
 
-	mu      sync.Mutex     // guards the fields below
-	files   []obsoleteFile // oldest first
-	running bool           // a goroutine is in run
-	err     error          // why the last run has stopped
-	changed chans.Signal   // is broadcast after each try to delete a file
+	mu      sync.Mutex   // guards the fields below
+	files   []queuedFile // oldest first
+	running bool         // a goroutine is in run
+	err     error        // why the last run has stopped
+	changed chans.Signal // is broadcast after each try to delete a file
 }
 
-type obsoleteFile struct{ folder, name string }
+type queuedFile struct {
+	folder, name string
+	isNew        bool // create it instead of deleting it
+}
 
 func (c *cleaner) CreateAndPeek(ctx context.Context, folder, name string, data []byte, other string) ([]byte, error) {
 	return store.CreateAndPeek(ctx, c.Bucket, folder, name, data, other)
@@ -36,9 +41,17 @@ func (c *cleaner) Delete(_ context.Context, folder, name string) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.files = append(c.files, obsoleteFile{folder, name})
+	c.files = append(c.files, queuedFile{folder: folder, name: name})
 	c.start()
 	return nil
+}
+
+// CreateInBackground queues the creation of a room's marker, so that no acknowledgement waits for it, and no later deletion precedes it.
+func (c *cleaner) CreateInBackground(folder, name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.files = append(c.files, queuedFile{folder: folder, name: name, isNew: true})
+	c.start()
 }
 
 // await starts or resumes the queued deletions, and blocks until at most n files still wait for their deletion. If a deletion fails first,
@@ -75,7 +88,7 @@ func (c *cleaner) run() {
 	for c.err == nil && len(c.files) > 0 {
 		file := c.files[0]
 		c.mu.Unlock()
-		err := c.Bucket.Delete(context.Background(), file.folder, file.name) // the monitor limits the call
+		err := c.apply(context.Background(), file) // the monitor limits the call
 		c.mu.Lock()
 		c.err = err
 		if err == nil {
@@ -84,4 +97,14 @@ func (c *cleaner) run() {
 		c.changed.Broadcast()
 	}
 	c.running = false
+}
+
+func (c *cleaner) apply(ctx context.Context, file queuedFile) error {
+	if !file.isNew {
+		return c.Bucket.Delete(ctx, file.folder, file.name)
+	}
+	if err := c.Create(ctx, file.folder, file.name, []byte{}); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
 }

@@ -57,7 +57,7 @@ func (f *fakeRoom) AwaitReminder() error {
 }
 
 func (f *fakeRoom) Create(ctx context.Context, folder, name string, data []byte) error {
-	if strings.HasPrefix(folder, "room-") {
+	if strings.HasPrefix(folder, "room-") && !strings.HasPrefix(name, "saved-") { // no effect waits for the marker
 		f.record("write")
 	}
 	return f.Bucket.Create(ctx, folder, name, data)

@@ -94,7 +94,7 @@ test("only one seal and two states remain", async () => {
   for (const [epoch, commits] of [5, 0, 0, 1, 0, 5].entries()) {
     const { writer } = await openStore(bucket, "5", BigInt(epoch));
     for (let i = 0; i < commits; i++) await writer.commit({});
-    assert.equal(files.size, commits ? 3 : 2);
+    assert.equal(files.size, commits ? 4 : 3); // with the marker
   }
 });
 

@@ -11,7 +11,7 @@ const MAX_OBSOLETE_FILES = 256;
  */
 export class Cleaner {
   #bucket;
-  /** The files that wait for their deletion, oldest first. @type {{ folder: string, name: string }[]} */
+  /** The files that wait for their deletion or creation, oldest first. @type {{ folder: string, name: string, isNew?: boolean }[]} */
   #files = [];
   /** The running deletion of the oldest file, or undefined if none runs. @type {Promise<void> | undefined} */
   #running;
@@ -32,6 +32,15 @@ export class Cleaner {
     this.#start();
   }
 
+  /**
+   * Queues the creation of a room's marker, so that no acknowledgement waits for it, and no later deletion precedes it.
+   * @param {string} folder @param {string} name
+   */
+  createInBackground(folder, name) {
+    this.#files.push({ folder, name, isNew: true });
+    this.#start();
+  }
+
   /** Starts or resumes the queued deletions. It resolves when at most `left` files still wait, and rejects if a deletion fails. */
   async drain(left = 0) {
     while (this.#files.length > left) {
@@ -42,8 +51,9 @@ export class Cleaner {
 
   #start() {
     if (this.#running || !this.#files.length) return;
-    const { folder, name } = this.#files[0];
-    this.#running = this.#bucket.delete(folder, name).then(() => {
+    const { folder, name, isNew } = this.#files[0];
+    const change = isNew ? this.#bucket.create(folder, name, Buffer.alloc(0)) : this.#bucket.delete(folder, name);
+    this.#running = change.then(() => {
       this.#running = undefined;
       this.#files.shift();
       this.#start();

@@ -1,6 +1,6 @@
 import { allowPeeks, createAndPeek } from "../store/peek.js";
 import { assumeChecked } from "../store/store.js";
-/** @import { Bucket } from "../store/store.js" */
+/** @import { BackgroundCreator, Bucket } from "../store/store.js" */
 
 /**
  * Wraps a bucket while a room is opened, to save two round trips: it can reuse a listing, and checks the store's ID during a listing.
@@ -16,7 +16,7 @@ export class OpeningBucket {
   /** @type {string[]} */
   #listing = [];
 
-  /** @param {Bucket} bucket one that has passed `checkStore` @param {() => Promise<void>} [confirm] */
+  /** @param {Bucket & BackgroundCreator} bucket one that has passed `checkStore` @param {() => Promise<void>} [confirm] */
   constructor(bucket, confirm) {
     this.#bucket = bucket;
     /** An optional function that checks the store's ID. `list` calls it concurrently with each listing. */
@@ -24,6 +24,7 @@ export class OpeningBucket {
     this.create = bucket.create.bind(bucket);
     this.read = bucket.read.bind(bucket);
     this.delete = bucket.delete.bind(bucket);
+    this.createInBackground = bucket.createInBackground?.bind(bucket);
     allowPeeks(this, (...args) => createAndPeek(bucket, ...args));
     assumeChecked(this);
   }

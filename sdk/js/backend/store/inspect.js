@@ -1,6 +1,7 @@
 // Reads stored rooms for tools, and never writes. sdk/store/inspect.go is the twin of this file.
 
 import { checkText } from "../checks.js";
+import { checkState } from "./lost.js";
 import { SEAL, STATE } from "./record.js";
 import { ID_FOLDER, ID_NAME, MAX_NAME, TOMBSTONE, folderName, newestNameFile, readName, readRecord, recordNumbers } from "./store.js";
 /** @import { Alarm } from "./record.js" */
@@ -47,7 +48,7 @@ export async function listRooms(bucket) {
 /**
  * Returns the last commit of a room, or undefined if no backend has stored the room. It only reads, so the room's
  * backend may go on committing meanwhile. An ID works with any bucket. For a name, it searches all rooms of `listRooms`, and throws if
- * several have that name. A deleted room has `deleted` set, and no content.
+ * several have that name. A deleted room has `deleted` set, and no content. It throws if the room's last commit is missing from the store.
  * @param {Bucket} bucket @param {string} nameOrId @returns {Promise<RoomSnapshot | undefined>}
  */
 export async function readRoom(bucket, nameOrId) {
@@ -86,13 +87,16 @@ async function readNewest(bucket, id) {
 
   for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt++) {
     const files = await bucket.list(folder), newest = recordNumbers(files).at(-1);
-    if (!newest) return undefined;
+    if (!newest) {
+      if (await checkState(bucket, folder, files)) return undefined;
+      continue;
+    }
     if (room && newest === read) return { room, files };
 
     // A fast writer deletes a record before a distant reader gets it, so aim at the one that will be the newest by then.
     const target = listed && newest > listed ? newest + Math.floor((newest - listed) / 2) : newest;
     listed = newest;
-    const later = await readRoomAt(bucket, id, target);
+    const later = await readRoomAt(bucket, id, files, target);
     if (!later) continue;
 
     // Return the earlier record if the same epoch has written a later one, which proves that its writer was not fenced. Otherwise the later
@@ -107,11 +111,12 @@ async function readNewest(bucket, id) {
 /**
  * Returns a snapshot of the room as of one record, or undefined if a writer has deleted a part of it. For a seal, it reads the state
  * record that the seal points to. A seal without one gives a snapshot without content.
- * @param {ReadOnlyBucket} bucket @param {string} id @param {number} number @returns {Promise<RoomSnapshot | undefined>}
+ * @param {ReadOnlyBucket} bucket @param {string} id @param {string[]} files @param {number} number @returns {Promise<RoomSnapshot | undefined>}
  */
-async function readRoomAt(bucket, id, number) {
+async function readRoomAt(bucket, id, files, number) {
   const newest = await readRecord(bucket, folderName(id), number);
   if (!newest) return undefined;
+  if (number === recordNumbers(files).at(-1) && !await checkState(bucket, folderName(id), files, newest)) return undefined;
   const { kind, epoch, base } = newest;
   if (kind === SEAL && !base) {
     const { content, outbox, kind: roomKind } = newest.state; // a deleted room has a name and a kind only with unsent posts

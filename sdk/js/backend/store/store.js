@@ -4,6 +4,8 @@
 import { isUtf8 } from "node:buffer";
 import { randomBytes, randomInt } from "node:crypto";
 import { checkText } from "../checks.js";
+import { isMarker, isNameFile, markerName, newestMarker, newestNameFile, recordName, recordNumbers } from "./files.js";
+import { checkState } from "./lost.js";
 import { createAndPeek } from "./peek.js";
 import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
 /** @import { StoredOutbox, StoredSenders } from "../posts/posts.js" */
@@ -20,6 +22,8 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  * @property {() => Promise<string[]>} [folders] returns the names of all folders, for `listRooms`
  * @property {ReadOnlyBucket} [readOnly] replaces the bucket in `listRooms` and `readRoom`, if its own reads may write
  */
+
+/** @typedef {{ createInBackground?: (folder: string, name: string) => void }} BackgroundCreator a bucket that can queue the creation of an empty file */
 
 /** @typedef {Pick<Bucket, "read" | "list" | "folders">} ReadOnlyBucket */
 
@@ -41,6 +45,8 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  */
 
 /** @typedef {Pick<State, "requests" | "outbox" | "senders" | "kind">} Remains the parts of a state that outlive its deletion. `kind` stays only with unsent posts */
+
+export { newestNameFile, recordName, recordNumbers };
 
 const MAX_OPEN_ATTEMPTS = 32;
 /**
@@ -70,19 +76,11 @@ export class FencedError extends Error {
   }
 }
 
-/** @param {number} number */
-export const recordName = (number) => String(number).padStart(16, "0");
-/** @param {string} file */
-const isNameFile = (file) => /^name(-\d{16})?$/.test(file);
-
 /** @param {string} room */
 export function folderName(room) {
   if (!/^[0-9a-z]{1,13}$/.test(room)) throw new TypeError("open stored room: invalid room ID; pass room.id");
   return `room-${room}`;
 }
-
-/** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
-export const recordNumbers = (files) => files.filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
 
 /** Returns a record unless it is missing. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
 export async function readRecord(bucket, folder, number) {
@@ -90,9 +88,6 @@ export async function readRecord(bucket, folder, number) {
   if (data && !record) throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
   return record;
 }
-
-/** @param {string[]} files */
-export const newestNameFile = (files) => files.filter(isNameFile).sort().at(-1);
 
 /**
  * Returns the room's name, unless it has none or a deletion has removed it.
@@ -146,11 +141,14 @@ export async function checkStore(bucket) {
 const remainsOf = ({ requests, outbox, senders, kind }) => ({ ...requests && { requests }, ...outbox && { outbox }, ...senders && { senders }, ...kind && { kind } });
 
 /** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
-export const isStored = async (bucket, room) => recordNumbers(await bucket.list(folderName(room))).length > 0;
+export async function isStored(bucket, room) {
+  const files = await bucket.list(folderName(room));
+  return recordNumbers(files).length > 0 || files.some((file) => isNameFile(file) || isMarker(file));
+}
 
 /**
  * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
- * It throws a FencedError if the room was opened with a higher epoch.
+ * It throws a FencedError if the room was opened with a higher epoch, and another error if its last commit is missing.
  * @param {Bucket} bucket @param {string} room the value of `room.id` @param {bigint} epoch
  * @returns {Promise<{ writer: Writer, state: State }>}
  */
@@ -162,6 +160,7 @@ export async function openStore(bucket, room, epoch) {
     const last = recordNumbers(before).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0, state: {} };
     if (!newest) continue;
     if (newest.epoch > epoch) throw new FencedError(folder, newest.epoch);
+    if (!await checkState(bucket, folder, before, newest)) continue;
     // The seal takes the number that the previous writer needs for its next commit. Its random content distinguishes it from the
     // seal of a paused opener with the same number and epoch.
     const current = newest.kind === SEAL ? newest.base : last;
@@ -185,7 +184,8 @@ export async function openStore(bucket, room, epoch) {
     const knownName = newestNameFile(files) === nameFile ? peeked : undefined;
     const name = current ? await readName(bucket, folder, files, knownName) : undefined; // without a state, the file may belong to a deleted room
     const state = name ? { ...loaded.state, name } : loaded.state;
-    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, name), state };
+    const marked = current && newestMarker(files); // without a state, the marker belongs to a deleted room
+    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, name, marked), state };
   }
   throw new Error(`open ${folder}: a record is missing, or another backend keeps writing the room; try again`);
 }
@@ -198,6 +198,8 @@ export class Writer {
   #seal;
   #numbers;
   #name;
+  /** The number of the room's marker, or 0. */
+  #marked;
   #busy = false;
   /** The record that a failed `create` may have written. @type {Buffer | undefined} */
   #pending;
@@ -212,14 +214,16 @@ export class Writer {
    * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
    * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
    * @param {string} [name] what the folder has as the room's name
+   * @param {number} [marked] the number of the room's marker
    */
-  constructor(bucket, folder, epoch, seal, numbers, name) {
+  constructor(bucket, folder, epoch, seal, numbers, name, marked = 0) {
     this.#bucket = bucket;
     this.#folder = folder;
     this.#epoch = epoch;
     this.#seal = seal;
     this.#numbers = numbers;
     this.#name = name;
+    this.#marked = marked;
   }
 
   /** How often the room was opened since its last commit, including this writer's open. */
@@ -240,6 +244,7 @@ export class Writer {
       await this.#finishPending();
       this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state);
       await this.#create(this.#pending);
+      if (!this.#marked) await this.#createMarker();
     });
   }
 
@@ -285,7 +290,24 @@ export class Writer {
     this.#pending = encodeRecord(SEAL, this.#epoch, 0, { ...remains, content: Buffer.from(TOMBSTONE) });
     await this.#create(this.#pending);
     this.#remains = remains;
-    return [...records.map(recordName), ...files.filter((file) => isNameFile(file) || file.startsWith(TEMP_PREFIX))];
+    const others = new Set(files.filter((file) => isNameFile(file) || isMarker(file) || file.startsWith(TEMP_PREFIX)));
+    if (this.#marked) others.add(markerName(this.#marked)); // it may still be being written in the background
+    return [...records.map(recordName), ...others];
+  }
+
+  /**
+   * Marks the room as saved. The marker follows the state, so that a crashed first commit leaves none. The commit has succeeded by then,
+   * so after an error the next commit tries again.
+   */
+  async #createMarker() {
+    const number = this.#numbers.current, bucket = /** @type {Bucket & BackgroundCreator} */ (this.#bucket);
+    try {
+      if (bucket.createInBackground) bucket.createInBackground(this.#folder, markerName(number));
+      else await bucket.create(this.#folder, markerName(number), Buffer.alloc(0));
+      this.#marked = number;
+    } catch {
+      // #marked stays 0
+    }
   }
 
   /** A room keeps its first name. One that is only the room's ID gives way to another, whose file sorts later. @param {string} name */

@@ -1,0 +1,22 @@
+// The names of the files in a room's folder.
+
+/** @param {number} number */
+export const recordName = (number) => String(number).padStart(16, "0");
+
+/** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
+export const recordNumbers = (files) => files.filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
+
+/** @param {string} file */
+export const isNameFile = (file) => /^name(-\d{16})?$/.test(file);
+
+/** @param {string[]} files */
+export const newestNameFile = (files) => files.filter(isNameFile).sort().at(-1);
+
+/** Names a marker: an empty file that proves that the state with this number was committed. @param {number} number */
+export const markerName = (number) => `saved-${recordName(number)}`;
+
+/** @param {string} file */
+export const isMarker = (file) => /^saved-\d{16}$/.test(file);
+
+/** Returns the number of the newest marker, or 0. @param {string[]} files */
+export const newestMarker = (files) => Number(files.filter(isMarker).sort().at(-1)?.slice(-16) ?? 0);
