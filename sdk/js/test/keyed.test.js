@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { CloseError, openStore } from "../backend/backend.js";
 import { KeyedRequests } from "../backend/requests/keyed.js";
 import { Reply } from "../backend/requests/reply.js";
-import { recordName } from "../backend/store/store.js";
+import { recordName, recordNumbers } from "../backend/store/store.js";
 import { ROOM_RELEASE } from "../codec.js";
 import { ANONYMOUS, REPEATED, SERVER, startRequests } from "./http.js";
 import { memoryBucket, until } from "./node.js";
@@ -15,7 +15,8 @@ const goldenText = readFileSync(new URL("../../store/testdata/golden.md", import
 const [GOLDEN, , WITH_CALLERS] = goldenText.match(/^54525332[^`]+/gm).map((block) => Buffer.from(block.replace(/\s/g, ""), "hex"));
 
 const key = (value, options) => ({ headers: [`Idempotency-Key: ${value}`], ...options });
-const newest = (files) => [...files.values()].at(-1);
+const records = (files) => recordNumbers([...files.keys()]).map((number) => files.get(recordName(number)));
+const newest = (files) => records(files).at(-1);
 const released = (frames) => until(() => frames.some(({ type }) => type === ROOM_RELEASE));
 
 const counter = {
@@ -45,7 +46,7 @@ test("a room that is only read gets no new state", async () => {
   const files = new Map(), bucket = memoryBucket(files);
   await startRequests(counter, bucket).ask("POST", "/");
   assert.equal((await startRequests(counter, bucket).ask("GET", "/")).body, "1");
-  assert.deepEqual([...files.values()].map((record) => record[4]), [2, 1]); // the state, and the second backend's seal
+  assert.deepEqual(records(files).map((record) => record[4]), [2, 1]); // the state, and the second backend's seal
 });
 
 test("a key changes a room once, also on its next backend", async () => {

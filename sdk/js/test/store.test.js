@@ -65,7 +65,7 @@ test("no stale commit succeeds while backends race", async () => {
 test("a damaged record and a bucket that overwrites are rejected", async () => {
   const files = new Map(), bucket = memoryBucket(files);
   await (await openStore(bucket, "5", 1n)).writer.commit({ content: Buffer.from("content") });
-  const state = [...files.values()].at(-1);
+  const state = files.get("0000000000000002");
   await assert.rejects(openStore({ ...bucket, create: async (_, name, data) => Boolean(files.set(name, data)) }, "5", 2n), /If-None-Match/);
   state[30] ^= 1;
   await assert.rejects(openStore(bucket, "5", 2n), /damaged/);

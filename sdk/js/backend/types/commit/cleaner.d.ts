@@ -13,6 +13,11 @@ export declare class Cleaner implements Bucket {
     constructor(bucket: Bucket);
     /** @param {string} folder @param {string} name */
     delete(folder: string, name: string): Promise<void>;
+    /**
+     * Queues the creation of a room's marker, so that no acknowledgement waits for it, and no later deletion precedes it.
+     * @param {string} folder @param {string} name
+     */
+    createInBackground(folder: string, name: string): void;
     /** Starts or resumes the queued deletions. It resolves when at most `left` files still wait, and rejects if a deletion fails. */
     drain(left?: number): Promise<void>;
 }

@@ -36,7 +36,7 @@ export declare function listRooms(bucket: Bucket): Promise<string[]>;
 /**
  * Returns the last commit of a room, or undefined if no backend has stored the room. It only reads, so the room's
  * backend may go on committing meanwhile. An ID works with any bucket. For a name, it searches all rooms of `listRooms`, and throws if
- * several have that name. A deleted room has `deleted` set, and no content.
+ * several have that name. A deleted room has `deleted` set, and no content. It throws if the room's last commit is missing from the store.
  * @param {Bucket} bucket @param {string} nameOrId @returns {Promise<RoomSnapshot | undefined>}
  */
 export declare function readRoom(bucket: Bucket, nameOrId: string): Promise<RoomSnapshot | undefined>;

@@ -1,3 +1,4 @@
+import { newestNameFile, recordName, recordNumbers } from "./files.js";
 import type { StoredOutbox, StoredSenders } from "../posts/posts.js";
 import type { Alarm } from "./record.js";
 export type Bucket = {
@@ -29,6 +30,9 @@ export type Bucket = {
      * replaces the bucket in `listRooms` and `readRoom`, if its own reads may write
      */
     readOnly?: ReadOnlyBucket;
+};
+export type BackgroundCreator = {
+    createInBackground?: (folder: string, name: string) => void;
 };
 export type ReadOnlyBucket = Pick<Bucket, "read" | "list" | "folders">;
 export type Message = {
@@ -78,6 +82,38 @@ export type State = {
     name?: string;
 };
 export type Remains = Pick<State, "requests" | "outbox" | "senders" | "kind">;
+/** @import { StoredOutbox, StoredSenders } from "../posts/posts.js" */
+/** @import { Alarm } from "./record.js" */
+/**
+ * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
+ * @typedef {object} Bucket
+ * @property {string} [location] the path or URL, for error messages
+ * @property {(folder: string, name: string, data: Buffer) => Promise<boolean>} create writes a file atomically and durably, or returns false if it exists
+ * @property {(folder: string, name: string) => Promise<Buffer | undefined>} read returns a file if it exists
+ * @property {(folder: string) => Promise<string[]>} list returns the names of a folder's files
+ * @property {(folder: string, name: string) => Promise<void>} delete removes a file if it exists
+ * @property {() => Promise<string[]>} [folders] returns the names of all folders, for `listRooms`
+ * @property {ReadOnlyBucket} [readOnly] replaces the bucket in `listRooms` and `readRoom`, if its own reads may write
+ */
+/** @typedef {{ createInBackground?: (folder: string, name: string) => void }} BackgroundCreator a bucket that can queue the creation of an empty file */
+/** @typedef {Pick<Bucket, "read" | "list" | "folders">} ReadOnlyBucket */
+/** @typedef {{ client: string, seq: number }} Message one message. `client` is the client ID in hex, followed by the user ID */
+/**
+ * The data of one commit.
+ * @typedef {object} State
+ * @property {Uint8Array} [content] the application's data
+ * @property {Message[]} [handled] the last message of each client that `content` includes
+ * @property {Message[]} [failed] messages that made a handler throw
+ * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
+ * @property {Alarm} [alarm] the room's alarm
+ * @property {string} [kind] the room's kind
+ * @property {StoredOutbox} [outbox] the room's unsent posts. It is absent if the room has never posted
+ * @property {StoredSenders} [senders] the last post of each sender that `content` includes
+ * @property {string[]} [connected] the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
+ * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
+ */
+/** @typedef {Pick<State, "requests" | "outbox" | "senders" | "kind">} Remains the parts of a state that outlive its deletion. `kind` stays only with unsent posts */
+export { newestNameFile, recordName, recordNumbers };
 export declare const MAX_NAME = 64;
 /** The content that distinguishes a deleted room from one without a commit. */
 export declare const TOMBSTONE = "deleted";
@@ -92,12 +128,8 @@ export declare class FencedError extends Error {
     /** @param {string} folder @param {bigint} [storedEpoch] */
     constructor(folder: string, storedEpoch?: bigint);
 }
-/** @param {number} number */
-export declare const recordName: (number: number) => string;
 /** @param {string} room */
 export declare function folderName(room: string): string;
-/** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
-export declare const recordNumbers: (files: string[]) => number[];
 /** Returns a record unless it is missing. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
 export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number): Promise<{
     kind: number;
@@ -116,8 +148,6 @@ export declare function readRecord(bucket: ReadOnlyBucket, folder: string, numbe
         failed: Message[];
     };
 } | undefined>;
-/** @param {string[]} files */
-export declare const newestNameFile: (files: string[]) => string | undefined;
 /**
  * Returns the room's name, unless it has none or a deletion has removed it.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files @param {Buffer} [known] the newest name file, if it was read already
@@ -135,10 +165,10 @@ export declare class SetupError extends Error {
 /** Verifies that a bucket can be read, written and listed, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
 export declare function checkStore(bucket: Bucket): Promise<number>;
 /** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
-export declare const isStored: (bucket: Bucket, room: string) => Promise<boolean>;
+export declare function isStored(bucket: Bucket, room: string): Promise<boolean>;
 /**
  * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
- * It throws a FencedError if the room was opened with a higher epoch.
+ * It throws a FencedError if the room was opened with a higher epoch, and another error if its last commit is missing.
  * @param {Bucket} bucket @param {string} room the value of `room.id` @param {bigint} epoch
  * @returns {Promise<{ writer: Writer, state: State }>}
  */
@@ -154,6 +184,7 @@ export declare class Writer {
      * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
      * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
      * @param {string} [name] what the folder has as the room's name
+     * @param {number} [marked] the number of the room's marker
      */
     constructor(bucket: Bucket, folder: string, epoch: bigint, seal: {
         name: string;
@@ -162,7 +193,7 @@ export declare class Writer {
         next: number;
         current: number;
         previous: number;
-    }, name?: string);
+    }, name?: string, marked?: number);
     /** How often the room was opened since its last commit, including this writer's open. */
     get opensSinceCommit(): number;
     /** What the writer's tombstone has, once that is stored. */
