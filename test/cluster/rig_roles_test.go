@@ -172,7 +172,7 @@ func (d recordingDir) Read(ctx context.Context, folder, name string) ([]byte, er
 
 func (d recordingDir) Create(ctx context.Context, folder, name string, data []byte) error {
 	const kindState = 2
-	if data[4] != kindState {
+	if len(data) <= 4 || data[4] != kindState {
 		return d.Dir.Create(ctx, folder, name, data)
 	}
 	select {

@@ -70,14 +70,17 @@ func countStatements(ctx context.Context, at location) error {
 			if err != nil {
 				return err
 			}
+			if err := writer.Commit(ctx, store.State{}); err != nil { // the first commit also writes the marker
+				return err
+			}
 			statements.Store(0)
 			if err := writer.Commit(ctx, store.State{Content: []byte("content")}); err != nil {
 				return err
 			}
 			counts = append(counts, statements.Load())
 		}
-		if counts[0] != 1 || counts[1] != 2 || wrapper.creates != 2 {
-			return fmt.Errorf("the commits took %v statements, and the wrapper saw %d creates; want [1 2] and 2", counts, wrapper.creates)
+		if counts[0] != 1 || counts[1] != 2 || wrapper.creates != 4 {
+			return fmt.Errorf("the commits took %v statements, and the wrapper saw %d creates; want [1 2] and 4", counts, wrapper.creates)
 		}
 		return nil
 	})

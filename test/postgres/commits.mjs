@@ -25,9 +25,10 @@ export async function count(bucket, pool) {
   for (const [room, b] of [bucket, wrapper].entries()) {
     assumeChecked(b);
     const { writer } = await openStore(b, String(room), 1n);
+    await writer.commit(stateOf("first")); // which also writes the marker
     counts.push(await statementsOf(pool, () => writer.commit(stateOf("content"))));
   }
-  assert.deepEqual({ counts, creates }, { counts: [1, 2], creates: 2 });
+  assert.deepEqual({ counts, creates }, { counts: [1, 2], creates: 4 });
 }
 
 export async function fenced(bucket) {
