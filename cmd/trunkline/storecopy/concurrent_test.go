@@ -173,7 +173,7 @@ func TestBytesInFlightAreBoundedInAnyOrder(t *testing.T) {
 				add(1)
 				defer add(-1)
 			}
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // a slow read, in fake time
 			return nil
 		}
 		for _, where := range []string{"source", "target"} {
