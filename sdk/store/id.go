@@ -81,6 +81,9 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 }
 
 func addAccessHint(err error) error {
+	if errors.Is(err, ErrNoConditionalWrites) {
+		return err
+	}
 	return fmt.Errorf("%w; make sure that the directory or bucket exists, and that this process may read, write and list it", err)
 }
 
@@ -93,6 +96,8 @@ func describe(bucket Bucket) string {
 		return strconv.Quote(strings.TrimSuffix(b.URL, "/") + "/" + b.Prefix)
 	case Postgres:
 		return strconv.Quote(b.table() + "/" + b.Prefix)
+	case interface{ Unwrap() Bucket }:
+		return describe(b.Unwrap())
 	}
 	return fmt.Sprintf("of type %T", bucket)
 }

@@ -20,11 +20,15 @@ type Snapshot struct {
 	Folder string
 	// Files has the file with the room's name, if any, and then one record.
 	Files []File
+	// Marker names the empty file that marks the room as saved, if it has one. A copy must create it after Files.
+	Marker string
 	// Epoch and Number are those of the record. A later commit has a higher epoch, or the same one and a higher number.
 	Epoch  wire.Epoch
 	Number uint64
 	// HasContent is false if the room is deleted or has no commit yet.
 	HasContent bool
+	// IsFrozen is true if [Freeze] has stopped all further commits.
+	IsFrozen bool
 }
 
 // File is the name and content of a file in a room's folder.
@@ -52,7 +56,7 @@ func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, 
 		return Snapshot{}, err
 	}
 
-	snapshot := Snapshot{Folder: folder, Epoch: room.record.epoch, Number: room.number, HasContent: room.Content != nil}
+	snapshot := Snapshot{Folder: folder, Epoch: room.record.epoch, Number: room.number, HasContent: room.Content != nil, IsFrozen: room.isFrozen}
 	if snapshot.HasContent { // otherwise the file may belong to a deleted room
 		name, err := readName(ctx, bucket, folder, nameFile)
 		if err != nil {
@@ -60,6 +64,9 @@ func readSnapshot(ctx context.Context, bucket Bucket, folder string) (Snapshot, 
 		} else if name != "" {
 			snapshot.Files = []File{{nameFile, []byte(name)}}
 		}
+	}
+	if snapshot.HasContent && room.marked > 0 && room.marked <= room.number {
+		snapshot.Marker = markerName(room.marked)
 	}
 	snapshot.Files = append(snapshot.Files, File{recordName(room.number), room.file})
 	return snapshot, nil
@@ -121,8 +128,9 @@ func newestNumber(ctx context.Context, bucket Bucket, folder string) (uint64, er
 // readBelowFreeze returns the last commit in a room's folder, and the name of the file with the room's name. It skips the records that
 // Freeze has added, so that tools see a frozen room as it was before.
 func readBelowFreeze(ctx context.Context, bucket Bucket, folder string) (storedRoom, string, error) {
-	for {
+	for isFrozen := false; ; isFrozen = true {
 		room, nameFile, err := readNewest(ctx, bucket, folder)
+		room.isFrozen = isFrozen
 		if err != nil || !room.record.isFreeze() {
 			return room, nameFile, err
 		}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -21,12 +22,13 @@ const (
 	storeFolder = "store"
 	idFile      = "id"
 
-	copyOfFile   = "copy-of"       // in a target: the ID of the original
-	completeFile = "copy-complete" // in a target that has had all rooms once
-	countFile    = "copy-rooms"    // in a backup: the minimum number of its rooms
-	ticketFile   = "copy-ticket"   // in the target of a move: random text
-	openingFile  = "copy-opening"  // in a target whose rooms are final: the mode, the ID of the original, and its own ID
-	movedFile    = "moved"         // in the source of a move: its ID, and the target's ticket
+	copyOfFile     = "copy-of"         // in a target: the ID of the original
+	completeFile   = "copy-complete"   // in a target that has had all rooms once
+	countFile      = "copy-rooms"      // in a backup: the minimum number of its rooms
+	consistentFile = "copy-consistent" // in a backup whose rooms are from one instant: a digest of their versions
+	ticketFile     = "copy-ticket"     // in the target of a move: random text
+	openingFile    = "copy-opening"    // in a target whose rooms are final: the mode, the ID of the original, and its own ID
+	movedFile      = "moved"           // in the source of a move: its ID, and the target's ticket
 
 	// closedPrefix begins the content of a closed store/id, and closedCopy or closedSource follows as the reason. That content is no valid
 	// ID, so no backend of any release starts on it.
@@ -38,12 +40,16 @@ const (
 )
 
 // copyMarks are the files in the folder "store" that record a copy's progress, in the order of their removal.
-var copyMarks = []string{ticketFile, countFile, completeFile, copyOfFile, openingFile}
+var copyMarks = []string{ticketFile, consistentFile, countFile, completeFile, copyOfFile, openingFile}
 
 // place is the source or the target bucket, together with the contents of its folder "store".
 type place struct {
 	Bucket
 	role string // "source" or "target", for errors
+
+	// mayOverwrite is set for the target of a backup. No backend runs there, so its server needs no conditional writes.
+	mayOverwrite    bool
+	lacksConditions atomic.Bool // its server has rejected one
 
 	id    wire.StoreID      // 0 unless store/id has an ID
 	marks map[string]string // the trimmed content of the marks and of store/id, if they exist
@@ -82,6 +88,9 @@ func (p *place) isOpen() bool {
 	}
 	return p.id != 0 || !p.has(idFile) && !p.has(copyOfFile)
 }
+
+// isBackup reports whether a source that has passed checkSource is a backup.
+func (p *place) isBackup() bool { return !p.isOpen() && !p.has(movedFile) }
 
 func (p *place) isClosed() bool { return strings.HasPrefix(p.marks[idFile], closedPrefix) }
 

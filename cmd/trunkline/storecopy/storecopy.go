@@ -13,10 +13,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Bucket is a [store.Bucket] that can also list its folders, and thereby its rooms.
+// Bucket is a [store.Bucket] that can also list its folders, and thereby its rooms, and the sizes of a folder's files.
 type Bucket interface {
 	store.Bucket
 	store.FolderLister
+	Sizes(ctx context.Context, folder string) (map[string]int64, error)
 }
 
 // Mode is the kind of a copy: a backup, a move or a restore. It decides which of the two stores backends can use afterwards.
@@ -35,10 +36,14 @@ const (
 type Copy struct {
 	Source, Target Bucket
 	Mode           Mode
+	// SourceIsSnapshot means that all reads of Source see one instant. A move needs a live source instead, which it freezes.
+	SourceIsSnapshot bool
 	// Parallel is the number of rooms that may be under way at once. It is at least 1.
 	Parallel int
 	// OnProgress is called after each room, by one goroutine at a time.
 	OnProgress func(Progress)
+	// OnWarning, if set, is told why the copy may not be consistent, before the target is opened to backends.
+	OnWarning func(string)
 }
 
 // Progress says which pass over the rooms is running, and how many of its rooms are done.
@@ -64,6 +69,8 @@ type Result struct {
 	Rooms   int   `json:"rooms"`
 	Written int   `json:"written"`
 	Bytes   int64 `json:"bytes"`
+	// Consistent means that this run has found the target's rooms to be from one instant, so that no post is lost or duplicated.
+	Consistent bool `json:"consistent"`
 	// WasDone means that an earlier run has already copied all rooms, and may have let backends in. The counts are then 0.
 	WasDone bool `json:"wasDone,omitempty"`
 	// HasNewID means that the target is open under another ID than the source's, so a cluster must be told to adopt it.
@@ -80,7 +87,7 @@ func (e SourceError) Unwrap() error { return e.error }
 // target, Run only completes that step, and sets WasDone.
 func (c Copy) Run(ctx context.Context) (Result, error) {
 	source := &place{Bucket: c.Source, role: "source"}
-	target := &place{Bucket: c.Target, role: "target"}
+	target := &place{Bucket: c.Target, role: "target", mayOverwrite: c.Mode == Backup}
 	ids, err := source.rooms(ctx)
 	if err != nil && !source.hasMoved(ctx) { // an interrupted move may leave an empty store without store/id
 		return Result{}, SourceError{err}
@@ -149,8 +156,19 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 	if _, err := target.mark(ctx, completeFile, "yes"); err != nil {
 		return copied, err
 	}
+	var warning string
+	if c.Mode != Move {
+		warning = c.inconsistency(rooms)
+	}
+	if warning != "" && c.OnWarning != nil {
+		c.OnWarning(warning)
+	}
 	if c.Mode == Backup {
-		return copied, target.recordCount(ctx, copied.Rooms)
+		copied.Consistent = warning == ""
+		if err := target.recordCount(ctx, copied.Rooms); err != nil {
+			return Result{}, err
+		}
+		return copied, rooms.recordConsistency(ctx, copied.Consistent)
 	}
 
 	id := newID(source.origin())
@@ -166,7 +184,9 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 	if err := target.beginOpening(ctx, c.Mode, source.origin(), id); err != nil {
 		return Result{}, err
 	}
-	return finish(ctx, source, target, rooms.result())
+	copied = rooms.result()
+	copied.Consistent = warning == ""
+	return finish(ctx, source, target, copied)
 }
 
 func finish(ctx context.Context, source, target *place, result Result) (Result, error) {
