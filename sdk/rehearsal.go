@@ -21,7 +21,7 @@ const (
 	// rehearsalLease is the length of the lease that a room's copy gives itself. It outlasts any rehearsal, and the copy has no effect.
 	rehearsalLease = 24 * time.Hour
 	// dryRunLimit fails a dry run that takes longer, so that a copy that hangs blocks neither the rollout nor the real room.
-	dryRunLimit = 30 * time.Second
+	dryRunLimit = 2 * time.Minute
 )
 
 var errCopyOnlyReads = errors.New("a copy of a room in a rollout may only GET or HEAD; skip other requests if Room.Epoch is 0")

@@ -124,7 +124,7 @@ test("a copy that hangs fails, delays the real room only until then, and does no
   backend.ask();
   await until(() => calls.length);
   backend.open();
-  await pass(29_000);
+  await pass(119_000);
   assert.deepEqual(calls, ["load 0"]);
 
   await backend.expect(STORED, "load", "load match.slow");

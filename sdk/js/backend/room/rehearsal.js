@@ -29,7 +29,7 @@ const REHEARSED_MS = 1000, MAX_TICKS = 60;
 /** The length of a copy's lease, which outlasts any rehearsal. A copy needs no real lease, because it has no external effects. */
 const LEASE_MS = 24 * 3_600_000;
 /** A dry run that takes longer fails, so that a copy that hangs blocks neither the rollout nor the real room. */
-const DRY_RUN_MS = 30_000;
+const DRY_RUN_MS = 120_000;
 
 /** Reports every exception of a copy to its Rehearsal, so that the handler `error` cannot hide one. */
 class RehearsedFailures extends Failures {
