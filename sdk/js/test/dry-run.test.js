@@ -124,7 +124,7 @@ test("a copy that hangs fails, delays the real room only until then, and does no
   backend.ask();
   await until(() => calls.length);
   backend.open();
-  await pass(119_000);
+  for (let i = 0; i < 7; i++) await pass(17_000);
   assert.deepEqual(calls, ["load 0"]);
 
   await backend.expect(STORED, "load", "load match.slow");
