@@ -54,6 +54,7 @@ type Backend struct {
 	cfg      BackendConfig // with its defaults
 	kinds    kinds
 	store    *commit.StoreMonitor // nil without BackendConfig.Store
+	scanner  *commit.Scanner      // likewise
 	warnings *loglimit.Logger     // for warnings that many requests or rooms may cause at once
 
 	stepper     stepping.Driver      // runs the ticks in a test, or is nil; Run sets it before the first room exists
@@ -116,6 +117,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	}
 	if cfg.Store != nil {
 		b.store = commit.NewStoreMonitor(cfg.Store, cfg.Log)
+		b.scanner = commit.NewScanner(b.store, func() bool { return b.Rooms() > 0 })
 	}
 	b.stalls = stalls{workers: &b.workers, attached: &b.attached, logger: cfg.Log}
 	b.connector = connector{backend: b, cfg: &b.cfg, addrs: addrs}

@@ -51,6 +51,10 @@ func (att *attachment) answerCheck(q tunnel.AskCheck) {
 	}
 
 	switch q.Check {
+	case wire.CheckStore:
+		answer(att.b.describeStore())
+	case wire.CheckScan:
+		inBackground(func(ctx context.Context) checkResult { return att.scanStore(ctx, q.Room) })
 	case wire.CheckPing:
 		answer(checkResult{})
 	case wire.CheckSample:

@@ -6,6 +6,7 @@ import { logGraceChange } from "./tunnel/grace.js";
 import { Lease } from "./tunnel/lease.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
 import { FAILED, StoreMonitor } from "./commit/monitor.js";
+import { StoreScanner } from "./commit/scan.js";
 import { Retries } from "./room/retries.js";
 import { ASK_CHECK, answerCheck } from "./room/rollout.js";
 import { TunnelFetches } from "./requests/room-fetch.js";
@@ -54,6 +55,7 @@ export class Router {
     this.store = store && new StoreMonitor(store, log);
     /** The store without its monitor, for reads that say nothing about its health. */
     this.bucket = store;
+    this.scanner = store && this.store && new StoreScanner(store, this.store, log, () => this.rooms.size > 0);
     this.kinds = kinds;
     this.log = log;
     this.limits = limits;

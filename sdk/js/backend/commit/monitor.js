@@ -126,7 +126,7 @@ export class StoreMonitor {
   /**
    * Throws if the bucket is no longer the store with which the backend started, or cannot be read, and then also requests an early check
    * that writes a file. Call it before opening a room.
-   * @param {string} room
+   * @param {string} [room]
    */
   async confirmID(room) {
     await this.#identity?.confirm(this, room).catch((error) => {

@@ -2,6 +2,7 @@
 // here and otherwise rehearsed on a copy. wire/check.go describes the frames, and sdk/checks.go is the twin of this file.
 
 import { randomInt } from "node:crypto";
+import { CHECK_SCAN, CHECK_STORE } from "../commit/scan.js";
 import { TRACE } from "../tunnel/bodies.js";
 import { listRooms, readRoom } from "../store/inspect.js";
 import { Rehearsal } from "./rehearsal.js";
@@ -38,6 +39,8 @@ export function answerCheck(router, tunnel, { code: check, room: id, index }) {
   else if (check === SAMPLE) void sampleStore(router).catch(unreadable).then(send);
   else if (check === ROOM && room) room.enqueue(async () => send(await saveRunning(room, router)));
   else if (check === ROOM) void rehearse(router, tunnel, id).catch(unreadable).then(send);
+  else if (check === CHECK_STORE && router.scanner) send(router.scanner.describe());
+  else if (check === CHECK_SCAN && router.scanner) void router.scanner.scan(router.app, id).then(send);
 }
 
 /** @param {TracedHandler | undefined} failed @param {string} name */

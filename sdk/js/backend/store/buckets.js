@@ -50,6 +50,9 @@ async function readLimited(path) {
   }
 }
 
+/** The key that marks a bucket from `directoryBucket`, and a wrapper that copies its properties. */
+export const IS_DIRECTORY = Symbol("isDirectory");
+
 /**
  * Returns a bucket in an existing directory. The file system must support hard links.
  * @param {string} root @returns {Bucket}
@@ -57,6 +60,7 @@ async function readLimited(path) {
 export function directoryBucket(root) {
   return refuseHiddenLocation(root, {
     location: root,
+    ...{ [IS_DIRECTORY]: true }, // spread, because the key is not part of the public type
     async create(folder, name, data) {
       const dir = join(root, folder), temp = join(dir, TEMP_PREFIX + randomUUID());
       try {
