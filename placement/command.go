@@ -85,6 +85,8 @@ const (
 	KindHoldReminder  Kind = 112
 	KindRest          Kind = 113
 	KindRestWithRetry Kind = 115
+	KindBeginScan     Kind = 116
+	KindRecordScan    Kind = 117
 )
 
 // Outcome is the status of an applied command.

@@ -80,6 +80,7 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	e.resting = 0
 	e.memos = nil
 	e.homes = nil
+	e.scans = nil
 
 	if c.bans.appCounts[d.App] > 0 {
 		c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })

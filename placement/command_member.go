@@ -143,6 +143,7 @@ func (v *Recover) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: Refused}
 	}
 	c.cluster.Generation, c.cluster.Incarnation = v.Generation, v.Incarnation
+	c.discardScans()
 	c.endLeases(v.At, func(*Lease) bool { return true })
 	return Result{Outcome: Done}
 }

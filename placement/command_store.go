@@ -78,7 +78,7 @@ func (c *tableState) fillStore(slot uint32, store wire.StoreID, isOlderBackend b
 
 // AdoptStore is the command that makes the store of a live backend the app's store, and declares that this store has all of the app's
 // stored rooms: memos and gone backends that name a store now name this one. If the backend has no store, any backend may take any room.
-// The outcome is NoBackend if the backend is gone or belongs to another app.
+// The store then needs a new Scan. The outcome is NoBackend if the backend is gone or belongs to another app.
 type AdoptStore struct {
 	App     wire.AppID
 	Backend wire.BackendID
@@ -102,6 +102,7 @@ func (a *AdoptStore) apply(c *tableState, _ uint64) Result {
 	e := c.appIndex.find(a.App)
 	e.store = c.backends.get(slot).Store
 	e.hasRoomsWithoutMemo = e.hasRoomsWithoutMemo && e.store != 0
+	e.scans = nil
 
 	for room, t := range e.memos {
 		if t.store != 0 {

@@ -242,6 +242,7 @@ type appData struct {
 	store               wire.StoreID
 	memos               map[wire.RoomID]memo
 	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo
+	scans               map[wire.StoreID]Scan
 
 	homes map[wire.RoomID]homeRecord
 

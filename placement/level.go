@@ -17,7 +17,7 @@ import (
 //	   compression of apps
 //	5: the homes of rooms, creates with one commit, and the address of a creator
 //	6: the time of a retry in a reminder, the shorter leases of MultiRegion, and the origins that may frame a route's rooms
-//	7: standby backends, and the rollout of each app
+//	7: standby backends, the rollout of each app, and the scans of stores
 const MaxLevel = 7
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
@@ -63,7 +63,7 @@ func (t *Table) Level() uint16 {
 
 // RaiseLevel is the command that raises the table's feature level. A node that does not support the new level fails to apply the entry. The
 // outcome is Stale unless the level increases. When a MultiRegion cluster with open leases reaches ShortLeasesLevel, its profile becomes
-// ShorteningLeases.
+// ShorteningLeases. At ScansLevel, the stores that apps already have are marked as ScanSkipped.
 type RaiseLevel struct{ Level uint16 }
 
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }
@@ -77,6 +77,9 @@ func (l *RaiseLevel) apply(c *tableState, _ uint64) Result {
 	shortensLeases := c.level < ShortLeasesLevel && l.Level >= ShortLeasesLevel && c.cluster.Profile == MultiRegion
 	if shortensLeases && len(c.leases) > 0 {
 		c.cluster.Profile = ShorteningLeases
+	}
+	if c.level < ScansLevel && l.Level >= ScansLevel {
+		c.skipScans()
 	}
 	c.level = l.Level
 	return Result{Outcome: Done}

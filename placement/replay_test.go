@@ -76,6 +76,8 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 	move, transfer := &Move{app, room, row.Epoch, b.ID}, &Transfer{app, room, row.Epoch, b.ID, row.Gen}
 	open, unbind := &OpenLease{NodeID: node, Region: node, Key: [32]byte{1}}, &Unbind{node, 4}
 	store, home := wire.StoreID(1+r.IntN(2)), Home{node, HomeSource(r.IntN(3))}
+	scan, _ := table.Scan(app, b.Store)
+	page := wire.ScanPage{Next: room + 1, Done: r.IntN(4) == 0, Due: []wire.DueRoom{{Room: room, Alarm: int64(r.IntN(4)), Retry: r.IntN(2) == 0}}}
 	pick := func(list ...Command) Command { return list[r.IntN(len(list))] }
 	switch {
 	case r.IntN(6) != 0:
@@ -83,6 +85,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 			move, move, move, transfer, transfer, transfer, &MarkGone{row.Backend, row.Gen}, &EndBackend{MarkGone{b.ID, b.Gen}, 1},
 			&Confirm{app, room, row.Epoch}, &Claim{app, room, row.Epoch, b.ID}, &Request{lease, uint64(r.IntN(200))},
 			&CreateWithHome{Create{app, room, b.ID, Mode(r.IntN(3))}, home, r.IntN(2) == 0}, &SetHome{app, room, row.Epoch, []Home{home, {}}[r.IntN(2)]},
+			&BeginScan{b.ID}, &RecordScan{app, b.Store, scan.ID, scan.Next, page, 3},
 			&HoldReminder{app, room, row.Epoch}, &RegisterStored{RegisterAttempt{versioned, 0}, store})
 	case r.IntN(12) != 0:
 		return pick(&Remove{app, room, row.Epoch}, &Release{app, room, row.Epoch}, &ReleaseAttached{Release{app, room, row.Epoch}, row.Gen},

@@ -150,6 +150,9 @@ func (s *restorer) readSection(tag byte, in *codec) error {
 	if tag == sectionRetries && s.lastTag == sectionRecords {
 		return s.readRetries(in)
 	}
+	if tag == sectionScans && s.lastTag == sectionRecords {
+		return s.readScans(in)
+	}
 
 	list := tag >= sectionApps && tag <= sectionRequests
 	isOutOfOrder := tag < s.lastTag || tag == s.lastTag && !list

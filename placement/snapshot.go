@@ -46,6 +46,7 @@ const (
 	sectionMemos     // likewise
 	sectionHomes     // likewise
 	sectionRetries   // likewise, after those of sectionReminders
+	sectionScans     // likewise
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -97,6 +98,7 @@ func (t *Table) Snapshot() *Snapshot {
 			f.memos = maps.Clone(e.memos)
 			f.homes = maps.Clone(e.homes)
 			f.retries = maps.Clone(e.retries)
+			f.scans = maps.Clone(e.scans)
 		}
 		s.apps = append(s.apps, f)
 	}
@@ -138,6 +140,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.writeMemos(o, apps)
 	s.writeHomes(o, apps)
 	s.writeRetries(o, apps)
+	s.writeScans(o, apps)
 
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
 	o.writeSection(sectionEnd, end)

@@ -271,6 +271,8 @@ var commandsByKind = map[Kind]func() Command{
 	KindAdoptStore:        func() Command { return new(AdoptStore) },
 	KindReserveVersion:    func() Command { return new(ReserveVersion) },
 	KindCancelReminder:    func() Command { return new(CancelReminder) },
+	KindBeginScan:         func() Command { return new(BeginScan) },
+	KindRecordScan:        func() Command { return new(RecordScan) },
 	KindTransfer:          func() Command { return new(Transfer) },
 	KindMarkGone:          func() Command { return new(MarkGone) },
 	KindEndBackend:        func() Command { return new(EndBackend) },
