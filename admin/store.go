@@ -10,8 +10,25 @@ type AdoptStoreRequest struct {
 	Backend string `json:"backend"` // ID or name
 }
 
-// AdoptStore declares that a backend's store has all rooms of its app. A room that the store lacks then starts empty. The app is
-// required only if several apps have a backend of that name.
+// These are the values of StoreScan.State.
+const (
+	StoreScanPending = "pending" // no backend has begun; the leader's log says why if that lasts
+	StoreScanRunning = "running"
+	StoreScanDone    = "done"
+	StoreScanSkipped = "skipped" // the cluster already had the store when it was upgraded to a version that scans
+)
+
+// StoreScan is the progress of the search for alarms and unsent posts in a store.
+type StoreScan struct {
+	State   string `json:"state"`
+	Rooms   uint64 `json:"rooms"`   // scanned so far
+	Found   uint64 `json:"found"`   // rooms that the cluster will load, or has loaded
+	Skipped uint64 `json:"skipped"` // rooms that are corrupt or belong to another app
+}
+
+// AdoptStore declares that a backend's store has all rooms of its app, and has the cluster scan it for alarms and unsent posts, even if
+// it already is the app's store. A room that the store lacks then starts empty. The app is required only if several apps have a backend
+// of that name.
 func (c *Client) AdoptStore(ctx context.Context, app string, req AdoptStoreRequest) (b Backend, err error) {
 	return b, c.do(ctx, http.MethodPost, "/v1/adopt-store", appFilter(app), req, &b)
 }

@@ -189,6 +189,8 @@ type Backend struct {
 	Health string `json:"health,omitempty"`
 	// OtherStore means that the backend lacks its app's store, so it gets none of the rooms that are kept in that store.
 	OtherStore bool `json:"otherStore,omitempty"`
+	// StoreScan is the progress of the scan of the backend's store. It is nil without a store, with OtherStore, and below feature level 7.
+	StoreScan *StoreScan `json:"storeScan,omitempty"`
 }
 
 // RoomList is one page of GET /v1/rooms. Pass Next as ?after= to get the following page.

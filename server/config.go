@@ -110,6 +110,7 @@ type Config struct {
 	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown, and for HTTP requests to finish then, at 'drain' and at 'leave'." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
 
 	FollowAfter    Duration `help:"Time for which most users of a room must be in another region before the room moves there. Applies to apps with --follow-players." placeholder:"TIME" default:"1m" group:"Operating"`
+	StoreScan      string   `help:"Stores that the cluster scans for alarms and unsent posts when it first sees or adopts them, or is restored: all, only directories, or none. Should be the same on every node." enum:"on,local,off" placeholder:"MODE" default:"on" dev:"local" group:"Operating"`
 	Usage          string   `help:"Recording of usage and events for the console, 'trunkline usage' and webhooks." enum:"on,off" placeholder:"MODE" default:"on" group:"Operating"`
 	UsageSize      Size     `help:"Maximum size of the file with the cluster's usage and events, at least 8MiB. Should be the same on every node." placeholder:"SIZE" default:"512MiB" group:"Operating"`
 	AdminTokenFile string   `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`

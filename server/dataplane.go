@@ -38,6 +38,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/stores"
+	"github.com/trunkline-edge/trunkline/server/storescan"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -61,6 +62,7 @@ type dataPlane struct {
 	router    *edge.Router
 	moves     *moves.Dispatcher
 	stores    *stores.Watcher
+	scanner   *storescan.Scanner
 	endpoints *api.API
 	client    *client.Server
 	drain     *drain.Drainer
@@ -126,7 +128,7 @@ func (p *dataPlane) initOverloadControl(log *slog.Logger) {
 // rpcHandlers returns the data plane's handlers for calls from other nodes, such as moves, usage queries and drain steps. Before the join,
 // these calls fail with adminapi.ErrStarting.
 func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
-	return slices.Concat(p.moves.Handlers(), p.stores.Handlers(), routerHandlers(p.router), []rpc.Handler{
+	return slices.Concat(p.moves.Handlers(), p.stores.Handlers(), p.scanner.Handlers(), routerHandlers(p.router), []rpc.Handler{
 		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 			return topics.Serve(from.NodeID, body)
 		}),
@@ -184,6 +186,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 
 	p.moves.SetOwner(p.router.Owner())
 	p.stores = &stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}
+	p.scanner = &storescan.Scanner{Cluster: n.cluster, Owner: p.router.Owner(), Log: n.log, Mode: storescan.Mode(s.StoreScan)}
 	return nil
 }
 

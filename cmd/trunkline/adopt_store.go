@@ -18,5 +18,8 @@ func (c *adoptStoreCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	backend, err := client.AdoptStore(ctx, app, admin.AdoptStoreRequest{Backend: c.Backend})
 	return c.printResult(w, backend, err, func(t io.Writer) {
 		writeRow(t, "App "+names(backend.App)+" now loads its rooms as backend "+backend.BackendName+" stores them.")
+		if backend.StoreScan != nil {
+			writeRow(t, "The store's scan for alarms and unsent posts is "+backend.StoreScan.State+"; see storeScan in 'trunkline backends --json'.")
+		}
 	})
 }

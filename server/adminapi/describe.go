@@ -40,7 +40,7 @@ func (h *describer) describeBackend(b placement.Backend) admin.Backend {
 		NodeID: lease.Node, LeaseID: uint64(b.Node), Gen: uint32(b.Gen), Draining: b.Draining, Standby: b.Standby, Rooms: b.Rows,
 		Load: load, Connected: at.Connected, Elsewhere: held && lease.Node != h.node,
 		Remote: at.Remote, Version: cmp.Or(b.Version, at.Version), RTTMillis: millis(at.RTT), Queued: at.Queued, Health: health,
-		OtherStore: app.Store != 0 && b.Store != app.Store, GraceMillis: millis(at.Grace),
+		OtherStore: app.Store != 0 && b.Store != app.Store, GraceMillis: millis(at.Grace), StoreScan: h.describeScan(b),
 	}
 }
 

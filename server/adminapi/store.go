@@ -23,3 +23,16 @@ func (h *roomHandler) adoptStore(r *http.Request) (any, error) {
 	h.log.Info("an operator gave an app another store", "app", backend.App.String(), "backend", uint64(backend.ID))
 	return h.describeBackend(backend), nil
 }
+
+var scanStates = map[placement.ScanState]string{
+	placement.ScanPending: admin.StoreScanPending, placement.ScanRunning: admin.StoreScanRunning,
+	placement.ScanDone: admin.StoreScanDone, placement.ScanSkipped: admin.StoreScanSkipped,
+}
+
+func (h *describer) describeScan(b placement.Backend) *admin.StoreScan {
+	scan, ok := h.cluster.Table().Scan(b.App, b.Store)
+	if !ok {
+		return nil
+	}
+	return &admin.StoreScan{State: scanStates[scan.State], Rooms: scan.Rooms, Found: scan.Found, Skipped: scan.Skipped}
+}

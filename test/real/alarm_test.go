@@ -158,6 +158,26 @@ func TestAlarmsCostTwoLogEntriesAndSurviveARestart(t *testing.T) {
 	}
 }
 
+// The new node is a dev node, so this also shows that both SDKs report their directory as local.
+func TestAlarmsSurviveTheLossOfTheCluster(t *testing.T) {
+	t.Parallel()
+	for _, sdk := range backendSDKs {
+		t.Run(sdk, func(t *testing.T) {
+			t.Parallel()
+			a := newAlarmApp(t, harness.NewCluster(t, 1, harness.NewServe).Start(), sdk)
+			backend := a.startBackend(never)
+			due := map[wire.RoomID]time.Time{1: a.setAlarm(1, time.Now().Add(harness.Slack+time.Second))}
+			backend.Kill()
+			a.nodes[0].Kill()
+
+			a.nodes = harness.NewCluster(t, 1, harness.NewDev).Start()
+			a.startBackend(soon)
+			a.expectFired(due)
+			a.expectStoredOnce(due)
+		})
+	}
+}
+
 // changeOften counts the log's commands from a room's first alarm to its release. Even an idle leader adds entries without any.
 func (a *alarmApp) changeOften(t *testing.T) {
 	const room, commits, perCommit = wire.RoomID(1), 20, 500
