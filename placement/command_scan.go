@@ -59,8 +59,8 @@ type RecordScan struct {
 	Store wire.StoreID
 	ID    uint64
 	From  wire.RoomID
-	Page  wire.ScanPage
-	Now   int64 // the proposer's Unix time in milliseconds, at which the page's retries are due
+	Page  wire.ScanPage // without its Epoch
+	Now   int64         // the proposer's Unix time in milliseconds, at which the page's retries are due
 }
 
 func (*RecordScan) Kind() Kind { return KindRecordScan }

@@ -27,7 +27,7 @@ const (
 )
 
 // MaxDueRooms is the most rooms in ScanPage.Due that fit into a frame.
-const MaxDueRooms = 59
+const MaxDueRooms = 58
 
 // maxAlarmTime is the end of the year 9999, in Unix milliseconds.
 const maxAlarmTime = 253_402_300_799_999
@@ -44,12 +44,13 @@ type DueRoom struct {
 
 // ScanPage is the result of scanning a range of room IDs. It is encoded as:
 //
-//	u64 next | u8 done | u32 rooms | u32 skipped | for each due room: u64 room | u64 alarm | u8 retry
+//	u64 next | u8 done | u32 rooms | u32 skipped | u64 epoch | for each due room: u64 room | u64 alarm | u8 retry
 type ScanPage struct {
 	Next    RoomID // where the next page begins; 0 if Done
 	Done    bool
 	Rooms   uint32    // the number of stored rooms in the range
 	Skipped uint32    // how many of them are corrupt or belong to another app
+	Epoch   Epoch     // the highest with which one of them was opened
 	Due     []DueRoom // sorted by ID
 }
 
@@ -57,6 +58,7 @@ type ScanPage struct {
 func (p ScanPage) Append(dst []byte) []byte {
 	dst = appendScanFlag(binary.BigEndian.AppendUint64(dst, uint64(p.Next)), p.Done)
 	dst = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, p.Rooms), p.Skipped)
+	dst = binary.BigEndian.AppendUint64(dst, uint64(p.Epoch))
 	for _, r := range p.Due {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(r.Room))
 		dst = appendScanFlag(binary.BigEndian.AppendUint64(dst, uint64(r.Alarm)), r.Retry)
@@ -75,7 +77,7 @@ func appendScanFlag(dst []byte, isSet bool) []byte {
 // order and within its range.
 func DecodeScanPage(b []byte, from RoomID) (ScanPage, error) {
 	in := unpack.Reader{Rest: b}
-	p := ScanPage{Next: RoomID(in.U64()), Done: in.U8() != 0, Rooms: in.U32(), Skipped: in.U32()}
+	p := ScanPage{Next: RoomID(in.U64()), Done: in.U8() != 0, Rooms: in.U32(), Skipped: in.U32(), Epoch: Epoch(in.U64())}
 	for in.More() && len(p.Due) < MaxDueRooms {
 		r := DueRoom{Room: RoomID(in.U64()), Alarm: int64(in.U64()), Retry: in.U8() != 0}
 		isInOrder := r.Room >= from && (len(p.Due) == 0 || r.Room > p.Due[len(p.Due)-1].Room) && (p.Done || r.Room < p.Next)

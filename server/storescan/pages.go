@@ -12,8 +12,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// fullPause is how often a scan checks whether an app at its room limit has space again.
-const fullPause = time.Second
+const (
+	// fullPause is how often a scan checks whether an app at its room limit has space again.
+	fullPause = time.Second
+	// maxEpochGap limits the entries that overtake commits. The SDKs close a gap of the same size.
+	maxEpochGap = 1 << 16
+)
 
 var errUnfit = errors.New("the backend is draining, unhealthy or gone, or this node is no longer the leader")
 
@@ -29,6 +33,9 @@ func (s *Scanner) scan(ctx context.Context, b placement.Backend) error {
 
 	for progress.State == placement.ScanRunning {
 		page, err := s.askPage(ctx, b, progress.Next)
+		if err == nil {
+			err = s.overtake(ctx, page.Epoch)
+		}
 		if err != nil {
 			return err
 		}
@@ -48,6 +55,21 @@ func (s *Scanner) scan(ctx context.Context, b placement.Backend) error {
 	}
 	log.Log(ctx, level, message, "rooms", progress.Rooms, "found", progress.Found, "skipped", progress.Skipped)
 	return nil
+}
+
+// overtake commits empty entries until new epochs exceed a stored one. A cluster that replaces another within a minute shares its
+// generation, and could not open the rooms until its log is as long. Wakes back off, so they would take hours to get there.
+func (s *Scanner) overtake(ctx context.Context, stored wire.Epoch) error {
+	table := s.Cluster.Table()
+	for {
+		own := wire.MakeEpoch(table.Generation(), table.Index())
+		if stored <= own || stored-own > maxEpochGap {
+			return nil
+		}
+		if err := s.Cluster.Barrier(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // record commits a page. At the app's room limit, it warns and waits for space, because a room without a reminder would never be woken.

@@ -92,12 +92,12 @@ func TestAdoptingTheSameStoreScansItAgain(t *testing.T) {
 
 func TestScanResumesAfterItsBackendAndItsLeaderDie(t *testing.T) {
 	testScan(t, 3, func(a *scanApp) {
-		const rooms = 400
+		const rooms = 200
 		a.seed(rooms, 1, time.Now().Add(time.Hour))
 		var listings atomic.Int64
 		slow := watchedDir{a.dir, func(string) error {
 			listings.Add(1)
-			time.Sleep(200 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond)
 			return nil
 		}}
 

@@ -100,6 +100,7 @@ func (s *Scanner) swapList(ids []wire.RoomID) (kept []wire.RoomID) {
 // scannedRoom is the result of reading one room, without its content.
 type scannedRoom struct {
 	due     wire.DueRoom
+	epoch   wire.Epoch
 	foreign bool // its name belongs to another app
 	err     error
 }
@@ -138,7 +139,7 @@ func (s *Scanner) scanBatch(ctx context.Context, app wire.AppID, ids []wire.Room
 
 func (s *Scanner) read(ctx context.Context, app wire.AppID, id wire.RoomID) scannedRoom {
 	stored, err := store.ReadRoom(ctx, s.store, id.String())
-	room := scannedRoom{due: wire.DueRoom{Room: id, Retry: stored.UnsentPosts > 0 || stored.Alarm.Retries > 0}}
+	room := scannedRoom{due: wire.DueRoom{Room: id, Retry: stored.UnsentPosts > 0 || stored.Alarm.Retries > 0}, epoch: stored.Epoch}
 	if !errors.Is(err, store.ErrNoRoom) {
 		room.err = err
 	}
@@ -160,6 +161,7 @@ func (r scannedRoom) hasBucketFailed() bool {
 func (s *Scanner) add(page *wire.ScanPage, r scannedRoom) {
 	log, id := s.store.health.log, r.due.Room
 	page.Rooms++
+	page.Epoch = max(page.Epoch, r.epoch)
 	switch {
 	case r.hasBucketFailed():
 		log.Warn("the store scan cannot read a room, so the cluster will load it to look for an alarm", "room", id, "err", r.err)

@@ -54,18 +54,18 @@ async function setUp(t) {
 /** @param {{ user?: Buffer }} answer */
 function decode({ user = Buffer.of() }) {
   const due = [];
-  for (let at = 17; at < user.length; at += 17) due.push([user.readBigUInt64BE(at), Number(user.readBigUInt64BE(at + 8)), user[at + 16]]);
+  for (let at = 25; at < user.length; at += 17) due.push([user.readBigUInt64BE(at), Number(user.readBigUInt64BE(at + 8)), user[at + 16]]);
   return { next: user.readBigUInt64BE(), done: user[8], rooms: user.readUInt32BE(9), skipped: user.readUInt32BE(13), due };
 }
 
-test("a page has the bytes of wire/scan_test.go", async (t) => {
+test("a page is encoded as in wire/scan_test.go", async (t) => {
   const { scanner, add, folders } = await setUp(t);
   await add(2n, { alarm: ALARM });
   await add(3n);
   await add(4n, { alarm: ALARM });
   await add(5n, { outbox: OUTBOX });
   folders.get("room-4")?.set("0000000000000002", Buffer.from("junk"));
-  assert.equal((await scanner.scan(APP, 0n)).user?.toString("hex"), "0000000000000000" + "01" + "00000004" + "00000001"
+  assert.equal((await scanner.scan(APP, 0n)).user?.toString("hex"), "0000000000000000" + "01" + "00000004" + "00000001" + "0000000000000001"
     + "0000000000000002" + "0000018bcfe56800" + "00" + "0000000000000005" + "0000000000000000" + "01");
 });
 

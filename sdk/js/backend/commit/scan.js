@@ -9,13 +9,13 @@ import { isId, readRoom } from "../store/inspect.js";
 /** @import { Bucket } from "../store/store.js" */
 
 /** @typedef {{ id: bigint, alarm: number, retry: boolean }} DueRoom */
-/** @typedef {DueRoom & { isForeign?: boolean, error?: unknown }} ScannedRoom the result of reading one room, without its content */
-/** @typedef {{ rooms: number, skipped: number, due: DueRoom[] }} Page */
+/** @typedef {DueRoom & { epoch?: bigint, isForeign?: boolean, error?: unknown }} ScannedRoom the result of reading one room, without its content */
+/** @typedef {{ rooms: number, skipped: number, epoch: bigint, due: DueRoom[] }} Page */
 
 export const CHECK_STORE = 8, CHECK_SCAN = 9;
 const STORED = 2, UNREADABLE = 4;
 const LISTS_ROOMS = 1, DIRECTORY = 2;
-const MAX_DUE_ROOMS = 59, HEAD_SIZE = 17, DUE_ROOM_SIZE = 17;
+const MAX_DUE_ROOMS = 58, HEAD_SIZE = 25, DUE_ROOM_SIZE = 17;
 
 /** The number of rooms that a scan reads concurrently. */
 const BATCH = 8;
@@ -77,7 +77,7 @@ export class StoreScanner {
   async #page(app, from) {
     let ids = await this.#takeList(from);
     /** @type {Page} */
-    const page = { rooms: 0, skipped: 0, due: [] }, deadline = performance.now() + PAGE_MS;
+    const page = { rooms: 0, skipped: 0, epoch: 0n, due: [] }, deadline = performance.now() + PAGE_MS;
     while (ids.length && page.due.length + BATCH <= MAX_DUE_ROOMS && performance.now() < deadline) {
       await this.#scanBatch(app, [...ids.subarray(0, BATCH)], page);
       ids = ids.subarray(BATCH);
@@ -117,9 +117,9 @@ export class StoreScanner {
   /** @param {Buffer | undefined} app @param {bigint} id @returns {Promise<ScannedRoom>} */
   async #read(app, id) {
     try {
-      const { alarm, unsentPosts, name } = await readRoom(this.#store, id.toString(36)) ?? {};
+      const { alarm, unsentPosts, name, epoch } = await readRoom(this.#store, id.toString(36)) ?? {};
       const isForeign = Boolean(app && name && !isNameOf(app, name, id));
-      return { id, alarm: alarm && !alarm.retries ? alarm.time : 0, retry: Boolean(unsentPosts || alarm?.retries), isForeign };
+      return { id, alarm: alarm && !alarm.retries ? alarm.time : 0, retry: Boolean(unsentPosts || alarm?.retries), epoch, isForeign };
     } catch (error) {
       return { id, alarm: 0, retry: true, error };
     }
@@ -128,6 +128,7 @@ export class StoreScanner {
   /** @param {Page} page @param {ScannedRoom} room */
   #add(page, room) {
     page.rooms++;
+    if (room.epoch && room.epoch > page.epoch) page.epoch = room.epoch;
     if (!room.alarm && !room.retry) return;
 
     const label = room.id.toString(36), isCorrupt = room.error && !this.#store.hasThrown(room.error);
@@ -180,12 +181,13 @@ const parseId = (text) => BigInt(parseInt(text.slice(0, -10) || "0", 36)) * 36n 
 const isNameOf = (app, name, id) => id === (isId(name) ? parseId(name) : createHash("sha256").update(app).update(name).digest().readBigUInt64BE());
 
 /** @param {Page} page @param {bigint | undefined} next where the next page begins, unless this is the last */
-function encodePage({ rooms, skipped, due }, next) {
+function encodePage({ rooms, skipped, epoch, due }, next) {
   const bytes = Buffer.alloc(HEAD_SIZE + due.length * DUE_ROOM_SIZE);
   let at = bytes.writeBigUInt64BE(next ?? 0n);
   at = bytes.writeUInt8(Number(next === undefined), at);
   at = bytes.writeUInt32BE(rooms, at);
   at = bytes.writeUInt32BE(skipped, at);
+  at = bytes.writeBigUInt64BE(epoch, at);
   for (const { id, alarm, retry } of due) {
     at = bytes.writeBigUInt64BE(id, at);
     at = bytes.writeBigUInt64BE(BigInt(alarm), at);
