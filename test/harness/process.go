@@ -161,3 +161,6 @@ func (p *Process) memoryMiB(field string) int {
 	Check(p.t, err)
 	return kib >> 10
 }
+
+// PeakMemoryMiB returns the most resident memory that the process has had.
+func (p *Process) PeakMemoryMiB() int { return p.memoryMiB("VmHWM:") }

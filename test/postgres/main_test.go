@@ -23,7 +23,7 @@ import (
 // unprepared is what pgx needs behind a PgBouncer that does not track prepared statements. pg ignores it.
 const unprepared = "&default_query_exec_mode=exec"
 
-func TestMain(m *testing.M) { harness.Main(m, new(counterBackend)) }
+func TestMain(m *testing.M) { harness.Main(m, new(counterBackend), new(scanBackend)) }
 
 func startServer(t *testing.T) *pgtest.Server {
 	testenv.NeedTools(t, "node")
