@@ -255,7 +255,8 @@
 // B sends TraceFailing while a room keeps running although one of its functions keeps failing. O only shows that to operators. The
 // report lasts until the next one, the end of the tunnel, the room's load on another backend, or ten minutes after the failure.
 //
-// During a rollout, O sends TraceAskCheck, and B answers each one with TraceChecked. Check describes that exchange.
+// During a rollout, O sends TraceAskCheck, and B answers each one with TraceChecked. Check describes that exchange. A scan of the
+// store uses the same frames, with CheckStore and CheckScan.
 //
 // With FeatureProcesses, a room that B has accepted but cannot start tries another backend. TraceNote describes that exchange.
 //

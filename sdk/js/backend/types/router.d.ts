@@ -1,6 +1,7 @@
 import { Lease } from "./tunnel/lease.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
 import { StoreMonitor } from "./commit/monitor.js";
+import { StoreScanner } from "./commit/scan.js";
 import { Retries } from "./room/retries.js";
 import { RoomState } from "./room/room.js";
 import { FairShare } from "./pacing/fair-share.js";
@@ -27,6 +28,7 @@ export declare class Router {
     store: StoreMonitor | undefined;
     /** The store without its monitor, for reads that say nothing about its health. */
     bucket: Bucket | undefined;
+    scanner: StoreScanner | undefined;
     kinds: Kinds;
     log: Log;
     limits: Limits;

@@ -45,9 +45,9 @@ export declare class StoreMonitor implements Bucket {
     /**
      * Throws if the bucket is no longer the store with which the backend started, or cannot be read, and then also requests an early check
      * that writes a file. Call it before opening a room.
-     * @param {string} room
+     * @param {string} [room]
      */
-    confirmID(room: string): Promise<void>;
+    confirmID(room?: string): Promise<void>;
     /**
      * Adds a room that the backend has opened after `confirmID` to the rooms by which it recognizes its store.
      * @param {string} room @param {bigint} epoch
