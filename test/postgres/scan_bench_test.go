@@ -187,6 +187,7 @@ func measureScan(b *testing.B, language string, role scanBackend, rooms int) {
 	for name, sorted := range map[string][]time.Duration{"before": before, "during": during} {
 		b.ReportMetric(sorted[len(sorted)/2].Seconds()*1000, name+"-p50-ms")
 		b.ReportMetric(sorted[len(sorted)*99/100].Seconds()*1000, name+"-p99-ms")
+		b.ReportMetric(sorted[len(sorted)-1].Seconds()*1000, name+"-max-ms")
 	}
 }
 

@@ -79,8 +79,9 @@ export class StoreScanner {
     /** @type {Page} */
     const page = { rooms: 0, skipped: 0, epoch: 0n, due: [] }, deadline = performance.now() + PAGE_MS;
     while (ids.length && page.due.length + BATCH <= MAX_DUE_ROOMS && performance.now() < deadline) {
-      await this.#scanBatch(app, [...ids.subarray(0, BATCH)], page);
-      ids = ids.subarray(BATCH);
+      const batch = new Set(ids.subarray(0, BATCH)); // a bucket may list a folder more than once
+      await this.#scanBatch(app, [...batch], page);
+      while (batch.has(ids[0])) ids = ids.subarray(1);
     }
 
     await this.#store.confirmID(); // below a lost mount, rooms are missing without any error
@@ -149,8 +150,8 @@ export class StoreScanner {
 const nextTurn = () => new Promise((resolve) => void setImmediate(resolve));
 
 /**
- * Returns the sorted IDs of a bucket's rooms from the given ID on. Unlike `listRooms`, it never blocks the event loop for long, and needs
- * 8 bytes for each room.
+ * Returns the sorted IDs of a bucket's rooms from the given ID on. Unlike `listRooms`, it lets the rooms run while it parses the
+ * names, and keeps 8 bytes for each room.
  * @param {Bucket} bucket @param {bigint} from
  */
 async function listFrom(bucket, from) {
@@ -164,14 +165,7 @@ async function listFrom(bucket, from) {
     const text = folder.slice("room-".length), id = folder.startsWith("room-") && isId(text) ? parseId(text) : -1n;
     if (id >= from) ids[count++] = id;
   }
-  return withoutDuplicates(ids.subarray(0, count).sort());
-}
-
-/** @param {BigUint64Array} sorted is overwritten */
-function withoutDuplicates(sorted) {
-  let count = 0;
-  for (const id of sorted) if (!count || id !== sorted[count - 1]) sorted[count++] = id;
-  return sorted.subarray(0, count);
+  return ids.subarray(0, count).sort();
 }
 
 /** Parses an ID in two parts, because a number holds only 10 digits of base 36. @param {string} text */
