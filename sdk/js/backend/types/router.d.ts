@@ -2,6 +2,7 @@ import { FailureLog } from "./room/failure-log.js";
 import { Lease } from "./tunnel/lease.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
 import { StoreMonitor } from "./commit/monitor.js";
+import { StoreScanner } from "./commit/scan.js";
 import { Retries } from "./room/retries.js";
 import { RoomState } from "./room/room.js";
 import { FairShare } from "./pacing/fair-share.js";
@@ -28,6 +29,7 @@ export declare class Router {
     store: StoreMonitor | undefined;
     /** The store without its monitor, for reads that say nothing about its health. */
     bucket: Bucket | undefined;
+    scanner: StoreScanner | undefined;
     kinds: Kinds;
     log: Log;
     limits: Limits;
