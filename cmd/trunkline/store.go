@@ -16,6 +16,8 @@ type storeCommand struct {
 	Show  storeShowCommand  `cmd:"" help:"Print a saved room's content, kind, alarm and epoch."`
 	Claim storeClaimCommand `cmd:"" help:"Give a room that was saved without a name its name, or delete it."`
 	Copy  storeCopyCommand  `cmd:"" help:"Back up, move or restore a store, between directories, PostgreSQL and S3."`
+
+	SetAside storeSetAsideCommand `cmd:"" help:"Give a store in PostgreSQL another prefix, to make room for a restore."`
 }
 
 type storeListCommand struct {
