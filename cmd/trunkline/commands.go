@@ -9,6 +9,7 @@ type commands struct {
 
 	Deploy   deployCommand   `cmd:"" help:"Put a game on the hosts in its deploy.yaml, over SSH."`
 	Rollback rollbackCommand `cmd:"" help:"Return a deployed game to its previous release."`
+	Restore  restoreCommand  `cmd:"" help:"Return a deployed game to a backup, on its running hosts or on blank ones."`
 
 	Keygen keygenCommand `cmd:"" help:"Generate a cluster key file."`
 

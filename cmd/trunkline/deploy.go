@@ -9,9 +9,21 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 )
 
+type deployFileFlag struct {
+	File string `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+}
+
+func (f deployFileFlag) runOnHosts(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {
+	ctx, cancel := w.signalContext(ctx)
+	defer cancel()
+	cfg.File, cfg.BuildOutput = f.File, w.stderr
+	cfg.Progress = func(line string) { _, _ = fmt.Fprintln(w.stdout, escapeControls(line)) }
+	return run(ctx, cfg)
+}
+
 // releaseFlags are common to the commands deploy and rollback.
 type releaseFlags struct {
-	File     string          `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+	deployFileFlag
 	Force    bool            `help:"Whether to stop the old backends without a rollout."`
 	Watch    server.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"TIME" default:"10s" zero:"invalid"`
 	Timeout  server.Duration `help:"Maximum time that a room may take to load and save." placeholder:"TIME" default:"2m" zero:"invalid"`
@@ -24,22 +36,28 @@ func (f *releaseFlags) run(ctx context.Context, w *cli, cfg deploy.Config, run f
 	if err := limits.check(); err != nil {
 		return err
 	}
-	ctx, cancel := w.signalContext(ctx)
-	defer cancel()
-
-	cfg.File, cfg.Force, cfg.BuildOutput = f.File, f.Force, w.stderr
+	cfg.Force = f.Force
 	cfg.RolloutFlags = []string{"--watch", f.Watch.String(), "--timeout", f.Timeout.String(), "--tolerate", fmt.Sprint(f.Tolerate), "--rate", fmt.Sprint(f.Rate)}
-	cfg.Progress = func(line string) { _, _ = fmt.Fprintln(w.stdout, escapeControls(line)) }
-	return run(ctx, cfg)
+	return f.runOnHosts(ctx, w, cfg, run)
+}
+
+// setupFlags are common to the commands deploy and restore, which both set up hosts.
+type setupFlags struct {
+	Package      string `help:"Trunkline's Debian package, or a clone to build it from. Default: the clone that created the project." placeholder:"PATH"`
+	Upgrade      bool   `help:"Whether to install the package on hosts that already have Trunkline, and restart their nodes one at a time."`
+	SkipDNSCheck bool   `help:"Whether to order certificates even if the DNS records do not point to the hosts." name:"skip-dns-check"`
+}
+
+func (f setupFlags) config() deploy.Config {
+	return deploy.Config{DatabaseURL: os.Getenv("DATABASE_URL"), Package: f.Package, Upgrade: f.Upgrade, SkipDNSCheck: f.SkipDNSCheck}
 }
 
 type deployCommand struct {
 	releaseFlags
-	Package      string `help:"Trunkline's Debian package, or a clone to build it from. Default: the clone that created the project." placeholder:"PATH"`
-	Upgrade      bool   `help:"Whether to install the package on hosts that already have Trunkline, and restart their nodes one at a time."`
-	SkipDNSCheck bool   `help:"Whether to order certificates even if the DNS records do not point to the hosts." name:"skip-dns-check"`
-	MoveStore    bool   `help:"Whether to move the saved rooms if the store's location has changed." xor:"store"`
-	SwitchStore  bool   `help:"Whether to accept a new location of the store, which already has the saved rooms." xor:"store"`
+	setupFlags
+	SkipTests   bool `help:"Whether to deploy without running 'npm test' first."`
+	MoveStore   bool `help:"Whether to move the saved rooms if the store's location has changed." xor:"store"`
+	SwitchStore bool `help:"Whether to accept a new location of the store, which already has the saved rooms." xor:"store"`
 }
 
 func (*deployCommand) Help() string {
@@ -48,7 +66,8 @@ or else PostgreSQL on the first host. The backends get the variables in deploy.e
 }
 
 func (c *deployCommand) Run(ctx context.Context, w *cli) error {
-	cfg := deploy.Config{DatabaseURL: os.Getenv("DATABASE_URL"), Package: c.Package, Upgrade: c.Upgrade, SkipDNSCheck: c.SkipDNSCheck}
+	cfg := c.config()
+	cfg.SkipTests = c.SkipTests
 	switch {
 	case c.MoveStore:
 		cfg.StoreChange = deploy.MoveStore
@@ -62,4 +81,19 @@ type rollbackCommand struct{ releaseFlags }
 
 func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {
 	return c.run(ctx, w, deploy.Config{}, deploy.Rollback)
+}
+
+type restoreCommand struct {
+	deployFileFlag
+	setupFlags
+	Backup string `arg:"" optional:"" help:"Backup file on this computer, or the name of one on the first host. Without it, the command lists those."`
+}
+
+func (*restoreCommand) Help() string {
+	return `Run it as 'npm run restore -- BACKUP', and again after an interruption. It checks the backup, stops the game, sets the present
+rooms aside, and brings back the backup's rooms, release and variables. It also restores the cluster if that is lost.`
+}
+
+func (c *restoreCommand) Run(ctx context.Context, w *cli) error {
+	return c.runOnHosts(ctx, w, c.config(), func(ctx context.Context, cfg deploy.Config) error { return deploy.Restore(ctx, cfg, c.Backup) })
 }

@@ -71,7 +71,7 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	case "demo", "drill", "rollout":
 		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the command before it has cleaned up
 		fallthrough
-	case "dev", "connect", "agent", "deploy", "rollback":
+	case "dev", "connect", "agent", "deploy", "rollback", "restore":
 		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			signal.Notify(signals, syscall.SIGHUP)
 		}
@@ -122,7 +122,7 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	}
 
 	if w.installSignalHandlers != nil { // install handlers only now, so that Ctrl-C can still interrupt bindAdmin
-		w.installSignalHandlers(kctx.Selected().Name)
+		w.installSignalHandlers(kctx.Selected().Path())
 	}
 	return reportError(w, nameUnknownFlag(kctx.Run(), kctx))
 }

@@ -16,10 +16,13 @@
 //	nodes.go       starting, joining and restarting nodes
 //	database.go    the store's location, and the default database
 //	environment.go the app, the store and the variables that backends need
+//	tests.go       the game's tests
 //	build.go       the game's build
 //	releases.go    rolling out and publishing a release
+//	backups.go     the daily backup
+//	restore.go     restoring one
 //
-// [Run] and [Rollback] own the package's goroutines, which end when they return.
+// [Run], [Rollback] and [Restore] own the package's goroutines, which end when they return.
 package deploy
 
 import (
@@ -31,7 +34,7 @@ import (
 	"sync"
 )
 
-// Config describes one deploy or rollback.
+// Config describes one deploy, rollback or restore.
 type Config struct {
 	File        string // the path of deploy.yaml, in the project's directory; deploy.env has the same base name
 	DatabaseURL string // from the environment; it takes precedence over deploy.env
@@ -39,6 +42,7 @@ type Config struct {
 
 	Upgrade      bool // install the package even on hosts that have Trunkline
 	SkipDNSCheck bool
+	SkipTests    bool
 	StoreChange  StoreChange
 	Force        bool     // stop the old backends without a rollout
 	RolloutFlags []string // for 'trunkline rollout'
@@ -61,7 +65,7 @@ func (c Config) progress() progress {
 	}
 }
 
-// Run sets up the hosts that need it, builds the game, and releases it on all of them.
+// Run tests and builds the game, sets up the hosts that need it, and releases it on all of them.
 func Run(ctx context.Context, cfg Config) error {
 	f, err := readFile(cfg.File)
 	if err != nil {
@@ -71,8 +75,12 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	// The tests run before the hosts are locked, so that they cannot delay a rollback.
+	if err := testGame(ctx, cfg, env.variables); err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
 	return withFleet(ctx, cfg, f, true, func(ctx context.Context, hosts *fleet) error {
-		d := deployment{Config: cfg, fleet: hosts, env: env, nodes: newNodes(hosts, cfg.Upgrade), releases: newReleases(hosts, cfg)}
+		d := newDeployment(cfg, hosts, env)
 		if err := d.check(ctx); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
@@ -88,6 +96,9 @@ func Rollback(ctx context.Context, cfg Config) error {
 	}
 	// It does not wait for the locks, because after another rollback it would go back one release too far.
 	return withFleet(ctx, cfg, f, false, func(_ context.Context, hosts *fleet) error {
+		if err := hosts.checkNotRestoring(); err != nil {
+			return err
+		}
 		return newReleases(hosts.deployed(), cfg).rollBack()
 	})
 }
@@ -115,47 +126,54 @@ func withFleet(ctx context.Context, cfg Config, f *file, mayWait bool, work func
 	return err
 }
 
-// deployment holds the parts of one Run.
+// deployment holds the parts of one Run or Restore.
 type deployment struct {
 	Config
 	fleet    *fleet
 	env      *environment
 	nodes    *nodes
 	releases *releases
+	backups  backups
 	build    build // set by check
+}
+
+func newDeployment(cfg Config, f *fleet, env *environment) *deployment {
+	return &deployment{Config: cfg, fleet: f, env: env, nodes: newNodes(f, cfg.Upgrade), releases: newReleases(f, cfg), backups: newBackups(f)}
 }
 
 // check does everything that can fail without changing a host. That includes the builds.
 func (d *deployment) check(ctx context.Context) (err error) {
+	if err := d.fleet.checkNotRestoring(); err != nil {
+		return err
+	}
 	if err := errors.Join(d.nodes.check(), d.env.resolve(d.fleet, d.StoreChange)); err != nil {
 		return err
 	}
+	if err := d.checkNetwork(ctx); err != nil {
+		return err
+	}
+	d.fleet.say("Building the game")
+	if d.build, err = buildGame(ctx, filepath.Dir(d.File), d.fleet.file.zone, d.BuildOutput); err != nil {
+		return err
+	}
+	return d.uploadPackage(ctx)
+}
 
+func (d *deployment) checkNetwork(ctx context.Context) error {
 	needs := network{fleet: d.fleet, hasOwnDatabase: d.env.usesOwnDatabase()}
 	needs.print()
-	if err := needs.checkPorts(); err != nil {
+	if err := needs.checkPorts(); err != nil || d.SkipDNSCheck {
 		return err
 	}
-	if !d.SkipDNSCheck {
-		if err := needs.checkRecords(ctx, systemDNS{}); err != nil {
-			return err
-		}
-	}
+	return needs.checkRecords(ctx, systemDNS{})
+}
 
-	dir := filepath.Dir(d.File)
-	d.fleet.say("Building the game")
-	if d.build, err = buildGame(ctx, dir, d.fleet.file.zone, d.BuildOutput); err != nil {
-		return err
-	}
-	return packageSource{path: d.Package, project: dir, output: d.BuildOutput}.upload(ctx, d.fleet, d.nodes.needsPackage)
+func (d *deployment) uploadPackage(ctx context.Context) error {
+	return packageSource{path: d.Package, project: filepath.Dir(d.File), output: d.BuildOutput}.upload(ctx, d.fleet, d.nodes.needsPackage)
 }
 
 func (d *deployment) apply(ctx context.Context) error {
-	if err := d.nodes.install(); err != nil {
-		return err
-	}
-	// A new node serves the web client as soon as it starts.
-	if err := d.releases.catchUp(); err != nil {
+	if err := d.prepare(); err != nil {
 		return err
 	}
 	if err := d.nodes.converge(ctx); err != nil {
@@ -165,9 +183,26 @@ func (d *deployment) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// This precedes the first release, after which the deployment no longer counts as new.
+	if err := d.backups.schedule(); err != nil {
+		return err
+	}
 	if err := d.releases.release(d.build, wanted); err != nil {
 		return err
 	}
-	d.fleet.say("Play at https://%s", d.fleet.file.domain)
+	d.finish()
 	return nil
+}
+
+// prepare gives new hosts the programs, and the live release, because a new node serves the web client as soon as it starts.
+func (d *deployment) prepare() error {
+	if err := d.nodes.install(); err != nil {
+		return err
+	}
+	return d.releases.catchUp()
+}
+
+func (d *deployment) finish() {
+	d.backups.report(d.Upgrade)
+	d.fleet.say("Play at https://%s", d.fleet.file.domain)
 }

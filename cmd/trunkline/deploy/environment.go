@@ -36,6 +36,7 @@ type environment struct {
 	path      string        // of deploy.env
 	variables variables     // the user's, and from resolve on the app's secret
 	database  *database     // nil until resolve, unless the user has one
+	base      envFile       // the variables that the user's are added to; empty for those of the hosts
 	former    storeLocation // with a nil host unless the store's location changes
 }
 
@@ -57,6 +58,13 @@ func (e *environment) usesOwnDatabase() bool { return e.database.server != nil }
 
 // resolve chooses the database and the secret, and checks them against what the hosts have.
 func (e *environment) resolve(f *fleet, change StoreChange) error {
+	if err := e.chooseStore(f, change); err != nil {
+		return err
+	}
+	return e.findSecret(f)
+}
+
+func (e *environment) chooseStore(f *fleet, change StoreChange) error {
 	if e.database == nil {
 		e.database = ownDatabase(f.hosts[0])
 	} else if len(f.hosts) > 1 && isLoopback(e.database.url.Hostname()) {
@@ -70,7 +78,7 @@ func (e *environment) resolve(f *fleet, change StoreChange) error {
 			return fmt.Errorf("check DATABASE_URL: %w", err)
 		}
 	}
-	return e.findSecret(f)
+	return nil
 }
 
 func (e *environment) checkStore(f *fleet, change StoreChange) error {
@@ -139,8 +147,8 @@ func (e *environment) provide(f *fleet, change StoreChange) (map[*host]envFile, 
 		return nil, err
 	}
 
-	var shared envFile
-	if f.reference != nil {
+	shared := e.base
+	if shared == "" && f.reference != nil {
 		shared = f.reference.env
 	}
 	wanted := map[*host]envFile{}

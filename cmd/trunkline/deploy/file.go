@@ -34,6 +34,7 @@ type file struct {
 	domain, zone string // zone is optional, and may equal domain
 	email        string
 	hosts        []hostLine
+	backupDays   *int // nil unless the file sets it
 }
 
 // hostLine is one entry of the file's hosts.
@@ -79,7 +80,7 @@ func (f *file) parse(text string) error {
 	if err != nil {
 		return err
 	}
-	keys, err := mapping(root, "domain", "email", "hosts", "zone")
+	keys, err := mapping(root, "domain", "email", "hosts", "zone", "backups")
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,25 @@ func (f *file) parse(text string) error {
 	if address, err := mail.ParseAddress(f.email); err != nil || address.Address != f.email {
 		return errorAt(keys["email"], "set email to your address for Let's Encrypt, such as you@example.com")
 	}
+	if f.backupDays, err = parseBackupDays(keys["backups"]); err != nil {
+		return err
+	}
 	return f.parseHosts(keys["hosts"])
+}
+
+func parseBackupDays(node *yaml.Node) (*int, error) {
+	if isEmpty(node) {
+		return nil, nil
+	}
+	text := strings.ToLower(scalar(node))
+	if text == "off" || text == "false" {
+		text = "0"
+	}
+	days, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return nil, errorAt(node, "set backups to the number of days for which to keep daily backups, such as %d, or to off", defaultBackupDays)
+	}
+	return new(int(days)), nil
 }
 
 func parseDocument(text string) (*yaml.Node, error) {

@@ -34,6 +34,7 @@ type host struct {
 	listeners    []listener
 	hasPackage   bool
 	config       nodeConfig
+	keyDigest    string     // of its cluster key file
 	isMember     bool       // its node belongs to a cluster
 	status       nodeStatus // zero unless its node is running
 
@@ -42,6 +43,9 @@ type host struct {
 	serial   int       // how many releases the fleet had published when it published live
 	rollback string    // the target of a rollback that has not finished
 	releases []release // as of the last inspect, without those that this deploy has installed since
+
+	backups     backupState
+	isRestoring bool
 }
 
 // nodeStatus is the output of 'trunkline status --json'.
@@ -144,13 +148,18 @@ func (h *host) inspect() error {
 	if err != nil {
 		return h.wrap(err)
 	}
+	return h.wrap(h.learn(parseFacts(out)))
+}
+
+// parseFacts parses the lines that the function 'fact' prints.
+func parseFacts(out string) map[string]string {
 	facts := map[string]string{}
 	for line := range strings.Lines(out) {
 		name, encoded, _ := strings.Cut(strings.TrimSpace(line), " ")
 		text, _ := base64.StdEncoding.DecodeString(encoded)
 		facts[name] = string(text)
 	}
-	return h.wrap(h.learn(facts))
+	return facts
 }
 
 func (h *host) learn(facts map[string]string) (err error) {
@@ -179,6 +188,8 @@ func (h *host) learn(facts map[string]string) (err error) {
 		h.nodeID = strings.ToLower(word("hostname"))
 	}
 
+	h.keyDigest, _, _ = strings.Cut(facts["key"], " ")
+	h.backups, h.isRestoring = parseBackupState(facts), word("restore") != ""
 	h.env = envFile(facts["variables"])
 	h.rollback = word("rollback")
 	h.serial, _ = strconv.Atoi(word("serial"))

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"os/exec"
 	"strings"
 	"sync"
@@ -103,14 +104,36 @@ func (s *shell) stream(log func(line string), words ...string) (string, error) {
 
 // upload writes a file into the session's temporary directory.
 func (s *shell) upload(name string, data []byte) error {
-	_, err := s.request([]string{"receive", name, fmt.Sprint(len(data))}, data, nil)
+	_, err := s.request([]string{"receive", name, fmt.Sprint(len(data))}, bytes.NewReader(data), nil)
 	return err
 }
 
-func (s *shell) request(words []string, payload []byte, log func(string)) (string, error) {
+// uploadFile is like upload for a file that may not fit into memory.
+func (s *shell) uploadFile(name, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	if _, err := s.run("require_space", fmt.Sprint(info.Size())); err != nil {
+		return err
+	}
+	_, err = s.request([]string{"receive", name, fmt.Sprint(info.Size())}, io.LimitReader(file, info.Size()), nil)
+	return err
+}
+
+func (s *shell) request(words []string, payload io.Reader, log func(string)) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, err := io.Copy(s.in, io.MultiReader(strings.NewReader(encodeRequest(words)), bytes.NewReader(payload))); err != nil {
+	_, err := io.WriteString(s.in, encodeRequest(words))
+	if err == nil && payload != nil {
+		_, err = io.Copy(s.in, payload)
+	}
+	if err != nil {
 		return "", s.disconnected()
 	}
 

@@ -36,13 +36,19 @@ inspect() {
   fact listeners ss -Hlntup
   fact package dpkg-query --show --showformat '${db:Status-Status}' trunkline
   fact config cat /etc/trunkline/trunkline.yaml
-  fact key ls /var/lib/trunkline/node/cluster.key
+  fact key sha256sum /var/lib/trunkline/node/cluster.key
   fact status timeout 20 trunkline status --json
   fact variables cat /etc/game.env
   fact page readlink /opt/game/page
   fact serial cat /opt/game/serial
   fact rollback cat /opt/game/rollback
   fact releases list_releases
+  fact restore ls /opt/game/restore
+  fact backups list_backups
+  fact backup-days cat /etc/game/backups
+  fact backup-age backup_age
+  fact backup-state systemctl is-failed game-backup
+  fact store-help trunkline store --help
 }
 
 # try_port ADDRESS PORT prints "open", "refused", or "dropped" if nothing responds.

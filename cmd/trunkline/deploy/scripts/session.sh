@@ -17,6 +17,8 @@ write_file() {
   mv "$1.new" "$1"
 }
 
+work_directory() { echo "$work"; }
+
 # A step inherits the lock, so it keeps other deploys out even if it outlives its connection.
 lock() {
   flock --wait "$1" 9 || fail "another deploy or rollback is running on this host; try again when it has finished"

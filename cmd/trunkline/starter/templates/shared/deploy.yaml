@@ -11,3 +11,6 @@ hosts:
 
 # With several regions, delegate a DNS zone to the hosts, so that each player connects to the nearest one.
 # zone: play.example.com
+
+# The first host makes a daily backup, and keeps it for this many days.
+# backups: 7

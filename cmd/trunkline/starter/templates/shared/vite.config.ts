@@ -15,7 +15,7 @@ export default defineConfig({
   plugins: [react(), serverFiles],
   server: {
     watch: { ignored: ["**/.trunkline/**"] },
-    fs: { deny: ["**/.*", "**/.trunkline/**", "**/.git/**", "*.{crt,pem,key,env}"] }, // never serve secrets or the saved rooms
+    fs: { deny: ["**/.*", "**/.trunkline/**", "**/.git/**", "*.{crt,pem,key,env,tar.gz}"] }, // never serve secrets or the saved rooms
   },
   build: { outDir: "dist/web" },
   ssr: { noExternal: true }, // the built backend needs no node_modules

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { startGame } from "@trunkline/rooms/testing";
 import { rooms } from "./rooms.ts";
 
-test("two players meet, and their match goes on after a crash", async (t) => {
+// `npm run deploy` stops if a test fails, so keep one that plays a whole match.
+test("two players meet, and play their match to its end through a crash", async (t) => {
   const game = await startGame(t, rooms);
   const ann = game.as("ann");
   const bob = game.as("bob");
@@ -20,6 +21,11 @@ test("two players meet, and their match goes on after a crash", async (t) => {
   await game.crash();
   await ann.match(id).drop({ column: 0, moves: 6 });
   assert.equal(bob.match(id).state?.result, "ann wins");
+
+  await bob.match(id).close();
+  await game.fireAlarm("match", id);
+  await game.awaitPosts();
+  assert.deepEqual(ann.lobby().state?.matches, []);
 });
 
 test("a player gets an opponent in the same region, and their match opens there", async (t) => {

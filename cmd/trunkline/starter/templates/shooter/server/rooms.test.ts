@@ -29,6 +29,25 @@ async function startMatch(t: TestContext) {
   return { app, ann, edit };
 }
 
+// `npm run deploy` stops if a test fails, so keep one that plays a whole match.
+test("two players meet in the lobby, play a match to its end, and reach the leaderboard", async (t) => {
+  const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
+  const match = await quickMatch(app, "ann", "eu");
+  const ann = await app.join(match, "ann");
+  await app.join(await quickMatch(app, "bob", "eu"), "bob");
+  await app.do(match, ({ data: { game } }) => void (game.endTick = 300)); // ten seconds, with the bots
+
+  for (let second = 1; second <= 10; second++) {
+    ann.post(encodeInputs([input(second, { fire: true })]));
+    await app.tick(match, 30);
+  }
+  const eve = await app.join("leaderboard", "eve");
+  await eve.next((rows: Uint8Array) => JSON.parse(String(Buffer.from(rows))).length === 2);
+
+  await app.fireAlarm(match);
+  await ann.closed();
+});
+
 test("neither a flood of inputs nor bad bytes make a ship faster than the page predicts", async (t) => {
   const { app, ann, edit } = await startMatch(t);
   await edit((game) => Object.assign(game.ships[0], { x: 300, y: 100 }));

@@ -1,0 +1,279 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// restoreFile exists on the hosts while a restore is unfinished.
+const restoreFile = "/opt/game/restore"
+
+// Restore returns the game to a backup, which is a file on this computer or the name of one on the first host. It sets up blank hosts as a
+// deploy does. A repeated restore starts over, and again sets aside whatever it finds.
+func Restore(ctx context.Context, cfg Config, backup string) error {
+	f, err := readFile(cfg.File)
+	if err != nil {
+		return err
+	}
+	env, err := readEnvironment(cfg)
+	if err != nil {
+		return err
+	}
+	cfg.Force, cfg.StoreChange = true, SwitchStore
+	return withFleet(ctx, cfg, f, true, func(ctx context.Context, hosts *fleet) error {
+		r := restoration{deployment: newDeployment(cfg, hosts, env), keeper: hosts.hosts[0]}
+		r.aside = "game-before-" + time.Now().UTC().Format(releaseNameLayout)
+		if err := r.check(ctx, backup); err != nil {
+			return fmt.Errorf("%w\nNothing was changed", err)
+		}
+		if err := r.apply(ctx); err != nil {
+			return fmt.Errorf("%w\nThe restore is unfinished; fix the cause, and run the same command again", err)
+		}
+		return nil
+	})
+}
+
+// restoration holds the parts of one Restore.
+type restoration struct {
+	*deployment
+	keeper *host  // has the unpacked backup
+	aside  string // names the prefix and the directory for the present data
+
+	saved           savedGame // set by check
+	replacesCluster bool
+}
+
+// savedGame describes a backup, apart from its rooms and its release.
+type savedGame struct {
+	env         envFile
+	keyDigest   string
+	Incarnation string    `json:"incarnation"`
+	SavedAt     time.Time `json:"savedAt"`
+}
+
+func (r *restoration) asideDirectory() string { return "/var/lib/" + r.aside }
+
+func (r *restoration) check(ctx context.Context, backup string) error {
+	name, err := r.locate(backup)
+	if err != nil {
+		return err
+	}
+	if h := r.keeper; !r.nodes.needsPackage(h) && !h.backups.isSupported {
+		return h.wrap(errors.New("its Trunkline is too old to restore a backup; add --upgrade"))
+	}
+	if err := errors.Join(r.nodes.check(), r.env.chooseStore(r.fleet, r.StoreChange)); err != nil {
+		return err
+	}
+	if err := r.checkNetwork(ctx); err != nil {
+		return err
+	}
+	if err := r.uploadPackage(ctx); err != nil {
+		return err
+	}
+	if err := r.unpack(backup, name); err != nil {
+		return fmt.Errorf("check the backup: %w", err)
+	}
+	if err := r.checkDatabase(); err != nil {
+		return fmt.Errorf("check DATABASE_URL: %w", err)
+	}
+	if r.replacesCluster, err = r.needsSnapshot(); err != nil {
+		return err
+	}
+	r.chooseVariables()
+	return nil
+}
+
+// locate returns the backup's name on the first host, or "" for a file on this computer.
+func (r *restoration) locate(backup string) (name string, err error) {
+	if info, err := os.Stat(backup); err == nil && info.Mode().IsRegular() {
+		return "", nil
+	}
+	names := r.keeper.backups.names
+	if name = strings.TrimPrefix(backup, backupDirectory+"/"); slices.Contains(names, name) {
+		return name, nil
+	}
+
+	problem := "name a backup: a file on this computer, or one of the first host's"
+	if backup != "" {
+		problem = fmt.Sprintf("%q is neither a file on this computer nor a backup of the first host", backup)
+	}
+	return "", fmt.Errorf("%s. %s has:\n  %s", problem, r.keeper, cmp.Or(strings.Join(names, "\n  "), "none"))
+}
+
+func (r *restoration) unpack(file, name string) error {
+	if name == "" {
+		r.fleet.say("%s: uploading %s", r.keeper, filepath.Base(file))
+		if err := r.keeper.uploadFile("backup.tar.gz", file); err != nil {
+			return r.keeper.wrap(err)
+		}
+	}
+	r.fleet.say("Checking the backup")
+	if err := r.keeper.call("unpack_backup", name); err != nil {
+		return err
+	}
+	out, err := r.keeper.run("describe_backup")
+	if err != nil {
+		return r.keeper.wrap(err)
+	}
+
+	facts := parseFacts(out)
+	r.build = build{[]byte(facts["release"]), strings.TrimSpace(facts["digest"])}
+	r.saved.env = envFile(facts["variables"])
+	r.saved.keyDigest, _, _ = strings.Cut(facts["key"], " ")
+	if r.saved.env.get("APP_SECRET") == "" {
+		return errors.New("its game.env has no APP_SECRET")
+	}
+	return json.Unmarshal([]byte(facts["snapshot"]), &r.saved)
+}
+
+// checkDatabase logs in to the user's database, so that a wrong password does not stop the game.
+func (r *restoration) checkDatabase() error {
+	if r.env.usesOwnDatabase() {
+		return nil
+	}
+	u := r.env.database.urlFor(r.keeper)
+	if certificate := r.env.database.certificate; certificate != "" { // which the host may not have yet
+		directory, err := r.keeper.run("work_directory")
+		if err := errors.Join(err, r.keeper.upload("database.crt", []byte(certificate))); err != nil {
+			return r.keeper.wrap(err)
+		}
+		u.RawQuery = strings.Replace(u.RawQuery, r.env.database.certificatePath(), path.Join(directory, "database.crt"), 1)
+	}
+	return r.keeper.call("with_database", u.String(), r.env.variables["PGPASSWORD"], "check_database", r.aside)
+}
+
+// needsSnapshot reports whether the backup's cluster must replace the present one. A cluster that still has the game stays, because it
+// also has the bans, secrets and token keys from after the backup. So does one that was set up by other means.
+func (r *restoration) needsSnapshot() (bool, error) {
+	if h := r.fleet.first(func(h *host) bool { return !h.config.hasDefaultData() }); h != nil {
+		r.fleet.say("The node on %s was set up by other means, so the cluster stays as it is. To restore it too, see %s", h, backupManual)
+		return false, nil
+	}
+	ready := r.fleet.first(func(h *host) bool { return h.status.Ready })
+	if ready == nil || ready.status.Cluster.Incarnation != r.saved.Incarnation && ready.keyDigest != r.saved.keyDigest {
+		return true, nil
+	}
+	exists, err := hasApp(ready)
+	return !exists, err
+}
+
+func (c nodeConfig) hasDefaultData() bool {
+	return !c.isExternal() && c.keyFile() == nodeConfig{}.keyFile()
+}
+
+// chooseVariables starts from the backup's variables. The secret must be one that the cluster knows.
+func (r *restoration) chooseVariables() {
+	given, secret := r.env.variables["APP_SECRET"], r.saved.env.get("APP_SECRET")
+	if h := r.fleet.reference; h != nil && !r.replacesCluster {
+		secret = cmp.Or(h.env.get("APP_SECRET"), secret)
+	} else if !r.keeper.config.hasDefaultData() {
+		secret = cmp.Or(given, secret)
+	}
+	if given != "" && given != secret {
+		r.fleet.say("Warning: the restored game has another APP_SECRET than %s. Remove that line before the next deploy.", r.env.path)
+	}
+	r.env.base, r.env.variables["APP_SECRET"] = r.saved.env, secret
+}
+
+func (r *restoration) apply(ctx context.Context) error {
+	if err := r.prepare(); err != nil {
+		return err
+	}
+	r.fleet.say("Stopping the backends")
+	if err := r.fleet.each(func(h *host) error { return h.call("begin_restore", r.asideDirectory()) }); err != nil {
+		return err
+	}
+	if r.replacesCluster {
+		if err := r.restoreCluster(); err != nil {
+			return err
+		}
+	}
+	if err := r.nodes.converge(ctx); err != nil {
+		return err
+	}
+	wanted, err := r.env.provide(r.fleet, r.StoreChange)
+	if err != nil {
+		return err
+	}
+
+	r.fleet.say("Restoring the rooms")
+	url := r.env.database.urlFor(r.keeper).String()
+	if err := r.keeper.call("with_database", url, wanted[r.keeper].get("PGPASSWORD"), "restore_rooms", r.aside); err != nil {
+		return err
+	}
+	if err := r.start(wanted); err != nil {
+		return err
+	}
+
+	r.fleet.say("Restored the backup of %s. Any rooms that the database had before are under the prefix %q.",
+		r.saved.SavedAt.UTC().Format("2006-01-02 15:04 MST"), r.aside)
+	if r.env.former.host != nil {
+		r.fleet.say("The former store, %s, is no longer used.", r.env.former)
+	}
+	r.finish()
+	return nil
+}
+
+// restoreCluster gives the first host the backup's table. The other nodes then join it as new ones.
+func (r *restoration) restoreCluster() error {
+	r.fleet.say("Restoring the cluster. The nodes' present data moves to %s", r.asideDirectory())
+	err := r.fleet.each(func(h *host) error {
+		h.isMember, h.status = false, nodeStatus{}
+		if err := h.call("set_node_aside", r.asideDirectory()); err != nil {
+			return err
+		}
+		if r.nodes.toUpgrade[h] { // an older program might not read the snapshot
+			r.nodes.toUpgrade[h] = false
+			if err := h.call("install_package"); err != nil {
+				return err
+			}
+		}
+		if h.env == "" {
+			return nil
+		}
+		// If this restore is interrupted, the next one keeps the restored cluster, and the secret that it finds.
+		return h.writeEnv(h.env.with(variables{"APP_SECRET": r.env.variables["APP_SECRET"]}))
+	})
+	if err != nil {
+		return err
+	}
+	return r.keeper.call("restore_node", r.keeper.nodeID)
+}
+
+// start publishes the backup's release under a new name, and gives the app the restored store.
+func (r *restoration) start(wanted map[*host]envFile) error {
+	if err := r.fleet.each(func(h *host) error { return h.writeEnv(wanted[h]) }); err != nil {
+		return err
+	}
+	if err := r.backups.schedule(); err != nil {
+		return err
+	}
+	r.releases.source, r.releases.live = nil, "" // the present release must not touch the restored rooms
+	if err := r.releases.release(r.build, wanted); err != nil {
+		return err
+	}
+	if err := r.keeper.inspect(); err != nil {
+		return err
+	}
+	if err := r.keeper.call("trunkline", "apps", "adopt-store", "--app", appID, r.keeper.live+"-"+r.keeper.nodeID); err != nil {
+		return err
+	}
+	return r.fleet.each(func(h *host) error { return h.call("rm", "-f", restoreFile) })
+}
+
+// checkNotRestoring fails if the hosts may have half of a backup.
+func (f *fleet) checkNotRestoring() error {
+	if h := f.first(func(h *host) bool { return h.isRestoring }); h != nil {
+		return h.wrap(errors.New("a restore is unfinished; repeat it with 'npm run restore -- BACKUP'"))
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+# shellcheck shell=bash disable=SC2154
+# Makes and prunes backups. The service game-backup runs a copy of this file.
+
+backups=/var/backups/game
+
+# use_database URL sets $database to the URL without its passwords, which it exports instead, to keep them off command lines.
+use_database() {
+  local value in_authority='^([a-z]+://[^:/?]*):([^/?]*)(@.*)$' in_query='^(.*[?&])(password|sslpassword)=([^&]*)&?(.*)$'
+  database=$1
+  if [[ $database =~ $in_authority ]]; then
+    database=${BASH_REMATCH[1]}${BASH_REMATCH[3]}
+    export_decoded PGPASSWORD "${BASH_REMATCH[2]}"
+  fi
+  while [[ $database =~ $in_query ]]; do
+    database=${BASH_REMATCH[1]}${BASH_REMATCH[4]} value=${BASH_REMATCH[3]}
+    export_decoded "PG${BASH_REMATCH[2]^^}" "${value//+/ }"
+  done
+}
+
+export_decoded() {
+  local escaped=${2//\\/%5C}
+  printf -v "$1" %b "${escaped//%/\\x}"
+  export "${1?}"
+}
+
+# has_space DIRECTORY [BYTES] reports whether its disk, after BYTES more, has a reserve for the database: 10% or 2 GiB of its space, and 5%
+# of its inodes.
+has_space() {
+  local block blocks free inodes free_inodes
+  read -r block blocks free inodes free_inodes < <(stat --file-system --format '%S %b %a %c %d' "$1")
+  free=$((free - ${2:-0} / block))
+  (((free * 10 > blocks || free * block > 2 << 30) && free_inodes * 20 >= inodes))
+}
+
+# sparing_disk DIRECTORY COMMAND... stops the command before it fills the directory's disk.
+sparing_disk() {
+  "${@:2}" &
+  while has_space "$1"; do
+    kill -0 $! 2>/dev/null || { wait $!; return; }
+    sleep 0.1
+  done
+  kill $! 2>/dev/null || true
+  wait $! || true
+  fail "the disk of $1 is nearly full; free some space, and try again"
+}
+
+# make_backup DAYS KEYFILE needs the variables of /etc/game.env. The backup gets its name only when it is complete and on disk.
+make_backup() {
+  umask 077
+  partial=$backups/.partial
+  install -d -m 700 $backups
+  rm -rf $partial
+  mkdir -p $partial/content
+
+  # With the deploy's lock, the release matches the rooms. The copy does not hold it, because that would block a rollback.
+  {
+    flock --wait 60 9 || fail "a deploy is running; try again when it has finished"
+    [ ! -e /opt/game/restore ] || fail "a restore is unfinished; repeat it"
+    name=$(date -u +%Y%m%d-%H%M%S).tar.gz
+    save_deployment $partial/content "$2"
+  } 9>/run/game-deploy.lock
+
+  use_database "$DATABASE_URL"
+  sparing_disk $backups trunkline store copy --store "$database" --prefix game --to $partial/content/rooms --parallel 4 >/dev/null
+  sparing_disk $backups tar --create --gzip --file "$partial/$name" --directory $partial/content .
+  sync "$partial/$name"
+  mv "$partial/$name" $backups
+  sync $backups
+  echo "Saved $backups/$name"
+  prune_backups "$1"
+}
+
+# save_deployment DIRECTORY KEYFILE saves everything except the rooms.
+save_deployment() {
+  release=$(dirname "$(readlink -f /opt/game/page)")
+  [ -d "$release/server" ] || fail "the game has no release yet"
+
+  echo 1 >"$1/format"
+  cp /etc/game.env /etc/trunkline/trunkline.yaml "$1"
+  cp "$2" "$1/cluster.key"
+  cat "$release/digest" >"$1/digest" 2>/dev/null || echo unknown >"$1/digest"
+  sparing_disk "$1" tar --create --gzip --file "$1/release.tgz" --directory "$release" server web
+  sparing_disk "$1" trunkline snapshot save "$1/cluster.snap" >/dev/null
+}
+
+list_backups() { find $backups -maxdepth 1 -regextype posix-extended -regex '.*/[0-9]{8}-[0-9]{6}\.tar\.gz' -printf '%f\n' | sort; }
+
+# prune_backups DAYS also keeps the last DAYS backups, so that neither extra backups nor a week of failures shortens the history.
+prune_backups() {
+  for old in $(list_backups | head -n "-$1"); do
+    find "$backups/$old" -mmin "+$(($1 * 24 * 60 - 120))" -delete -printf 'Deleted %p\n' # the timer's start varies by an hour
+  done
+}
+
+# backup_age prints the seconds since the last backup, or since the timer was enabled if that is later.
+backup_age() {
+  local timer=/etc/systemd/system/timers.target.wants/game-backup.timer
+  [ -L $timer ] || return 0
+  echo $(($(date +%s) - $(stat --format %Y $timer $backups/[0-9]*.tar.gz | sort -n | tail -n 1)))
+}
+
+# schedule_backups DAYS [SCRIPT SERVICE TIMER] records the setting. With the other arguments, this host makes the backups.
+schedule_backups() {
+  write_file /etc/game/backups 644 "$1"
+  if [ $# = 1 ]; then
+    [ ! -e /etc/systemd/system/game-backup.timer ] || systemctl disable --quiet --now game-backup.timer
+    return
+  fi
+  write_file /opt/game/backup.sh 644 "$2"
+  write_file /etc/systemd/system/game-backup.service 644 "$3"
+  write_file /etc/systemd/system/game-backup.timer 644 "$4"
+  systemctl daemon-reload
+  systemctl enable --quiet --now game-backup.timer
+}
