@@ -17,9 +17,9 @@ packages: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json
 deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## deploy the starters and the agent from the packages (needs root)
 	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
 
-long-deployments: host-release $(JS_TOOLS) ## take a deployed match through releases, faults and moves of its store (needs root)
-	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 40m -tags e2e,nightly ./test/packages \
-	  -run 'TestDeployedMatch|TestDeployAdopts|TestDeployUses'
+long-deployments: host-release $(JS_TOOLS) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
+	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 60m -tags e2e,nightly ./test/packages \
+	  -run 'TestDeployedMatch|TestDeployedGame|TestDeployStops|TestDeployAdopts|TestDeployUses'
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
 terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) $(AWS) $(GOOGLE) $(AZURE) ## check formatting, validate and run `tofu test` in deploy/terraform (needs micromamba)

@@ -99,10 +99,19 @@ func (w *internet) boot(region string) *server {
 	s.run(`rm -f /etc/resolv.conf; echo nameserver ` + w.address("resolver") + ` >/etc/resolv.conf
 		hostname ` + region + `; echo 127.0.0.1 localhost ` + region + ` >/etc/hosts
 		useradd --password '*' admin; echo 'admin ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/admin; usermod --password '*' root
-		printf 'AuthorizedKeysFile /etc/ssh/developer.pub\nUsePAM no\nStrictModes no\n' >/etc/ssh/sshd_config
+		printf 'AuthorizedKeysFile /etc/ssh/developer.pub\nUsePAM no\nStrictModes no\nSubsystem sftp internal-sftp\n' >/etc/ssh/sshd_config
 		ssh-keygen -A; systemd-tmpfiles --create --prefix /run/postgresql; systemctl start ssh`)
 	w.servers[region] = s
 	return s
+}
+
+// replace destroys a region's machine with all its files, and boots a blank one at the same address.
+func (w *internet) replace(region string) {
+	old := w.servers[region]
+	harness.Check(w.t, old.machine.Close())
+	old.machine = nil
+	harness.Check(w.t, os.RemoveAll(strings.TrimSuffix(w.publicKey, ".pub")+".hosts"))
+	w.boot(region)
 }
 
 // lose cuts a region's machine off from everything.
@@ -118,6 +127,8 @@ type deployedGame struct {
 	project
 	world *internet
 	said  strings.Builder // the output of all deploys
+
+	runsTests bool // which adds seconds to each deploy
 }
 
 // newGame gives players an hour for a move, so that a match outlasts the deploys.
@@ -153,11 +164,17 @@ func (g *deployedGame) list(more string, regions ...string) {
 // npmRun returns the command for a script, such as "deploy --force".
 func (g *deployedGame) npmRun(script string) *exec.Cmd {
 	name, flags, _ := strings.Cut(script, " ")
-	args := append([]string{"run", name, "--", "--watch", "1s"}, strings.Fields(flags)...)
-	if name == "deploy" {
+	args := []string{"run", name, "--"}
+	if name != "restore" {
+		args = append(args, "--watch", "1s")
+	}
+	if name != "rollback" {
 		args = append(args, "--package", debianPackage(g.t))
 	}
-	cmd := g.world.developer.Command("npm", args...)
+	if name == "deploy" && !g.runsTests {
+		args = append(args, "--skip-tests")
+	}
+	cmd := g.world.developer.Command("npm", append(args, strings.Fields(flags)...)...)
 	cmd.Dir, cmd.Env = g.dir, g.env
 	return cmd
 }

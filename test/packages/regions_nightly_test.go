@@ -98,7 +98,8 @@ func (w *internet) awaitRegionOtherThan(m *match, lost string) {
 	harness.WaitWithin(w.t, 2*time.Minute, "the match to leave "+lost, func() bool { r := w.regionOf(m); return r != "" && r != lost })
 }
 
-// deployBrokenReleases deploys one that does not build, one that does not start, and one whose view throws.
+// deployBrokenReleases deploys one that does not build, one that does not start, and one whose view throws, to three regions.
+// TestDeployStopsBrokenReleases has more kinds of faults.
 func (g *deployedGame) deployBrokenReleases() {
 	main, rules := g.read("server/main.ts"), g.read("server/match.ts")
 	g.write("server/main.ts", main+"nonsense();")
@@ -173,7 +174,8 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 
 	game.list("", "fra")
 	game.isRejected("deploy", "the directory /var/lib/game", "--move-store")
-	game.succeeds("deploy --move-store --upgrade", "upgrading node")
+	game.succeeds("deploy --move-store --upgrade", "upgrading node", "The game has no daily backup")
+	host.run("! systemctl is-enabled game-backup.timer")
 	match.move()
 
 	other := w.boot("iad")
@@ -189,11 +191,22 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 	const hosted = "DATABASE_URL=postgres://ann:%s@%s:6543/rooms?sslmode=verify-full&sslrootcert=ca.pem"
 	game.write("deploy.env", fmt.Sprintf(hosted, "p:ss%2F$w%40rd", w.address("iad")))
 	game.isRejected("deploy", `the database "rooms"`)
-	game.succeeds("deploy --move-store")
+	game.list("backups: 3", "fra")
+	game.succeeds("deploy --move-store", "keeps daily backups")
+	match.move()
+
+	// The app is deleted by mistake, so the restore needs the snapshot too.
+	backup := host.run("systemctl start game-backup; ls /var/backups/game")
+	host.run("trunkline apps delete game --yes")
+	game.succeeds("restore "+backup, "Restoring the cluster")
+	for _, player := range match.players {
+		player.Reload()
+	}
 	match.move()
 
 	game.write("deploy.env", fmt.Sprintf(hosted, "wrong", w.address("iad")))
 	game.isRejected("deploy", "password authentication failed")
+	game.isRejected("restore "+backup, "password authentication failed")
 	game.write("deploy.env", "")
 	game.isRejected("deploy", "but this deploy would use")
 	match.move()
@@ -251,4 +264,7 @@ systemctl enable --now trunkline`, zone, w.address(region), region, strings.Join
 	}
 	match := startMatch(t, w.startBrowser(), "https://"+zone, 0)
 	w.requireRegion(match, "syd")
+
+	game.succeeds("restore "+w.servers["fra"].run("systemctl start game-backup; ls /var/backups/game"), "the cluster stays as it is")
+	match.move()
 }

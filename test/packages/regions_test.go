@@ -19,6 +19,7 @@ const (
 func TestDeployGrowsFromOneHostToThree(t *testing.T) {
 	w := newInternet(t)
 	game, _, match := growToThreeRegions(w)
+	w.servers["fra"].run("systemctl is-active game-backup.timer; systemctl start game-backup; tar -tf /var/backups/game/*.tar.gz | grep room-")
 	game.checkExposure()
 
 	game.list(withZone, "iad", "fra", "syd")
@@ -37,7 +38,9 @@ func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 	game.isRejected("deploy", "deploy.yaml: line 3: set domain")
 	game.list("", "fra")
 	w.publishRecords(game.isRejected("deploy", serverName+" has no A or AAAA record yet", "80/tcp 443/tcp 443/udp"))
-	game.succeeds("deploy", "Play at "+gameURL)
+	game.runsTests = true
+	game.succeeds("deploy", "Running the tests", "keeps daily backups", "Play at "+gameURL)
+	game.runsTests = false
 	first := w.liveRelease()
 	w.servers["fra"].run("journalctl --unit 'game@*' | grep 'production word-word'; test ! -e /opt/game/page/../server/.env.local")
 	if public := w.servers["fra"].run(`ss -Hlntu | awk '$5 !~ /^(127\.|\[::1\])/ { sub(/.*:/, "", $5); print $5 "/" $1 }' | sort -u | xargs`); public != "22/tcp 443/tcp 443/udp 80/tcp" {

@@ -53,6 +53,9 @@ func (s *server) adopt(machine *harness.Machine, apiCertificate string) {
 	t := s.t
 	s.machine = machine
 	t.Cleanup(func() {
+		if s.machine == nil { // it was destroyed
+			return
+		}
 		if t.Failed() {
 			journal, _ := s.machine.Command("journalctl", "--no-pager", "--lines", "150").CombinedOutput()
 			t.Logf("the server's journal:\n%s", journal)
