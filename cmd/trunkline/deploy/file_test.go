@@ -86,6 +86,8 @@ func TestFileErrorsNameTheLine(t *testing.T) {
 		edit("fra", "fra, address: 127.0.0.1"):   "line 4: set address",
 		edit("  - ", "\t- "):                     "line 4",
 		edit("play.example.com", "example.com"):  "line 5: the domain must not be inside the zone",
+		cleanFile + "backups: daily\n":           "line 6: set backups",
+		cleanFile + "backups: -1\n":              "line 6: set backups",
 		cleanFile + "hosts: []\n":                "line 6: hosts is set twice",
 		cleanFile + "---\ndomain: example.org\n": "line 6: remove this '---'",
 	} {

@@ -35,12 +35,13 @@ has_space() {
 # sparing_disk DIRECTORY COMMAND... stops the command before it fills the directory's disk.
 sparing_disk() {
   "${@:2}" &
+  local child=$!
   while has_space "$1"; do
-    kill -0 $! 2>/dev/null || { wait $!; return; }
+    kill -0 $child 2>/dev/null || { wait $child; return; }
     sleep 0.1
   done
-  kill $! 2>/dev/null || true
-  wait $! || true
+  kill $child 2>/dev/null || true
+  wait $child || true
   fail "the disk of $1 is nearly full; free some space, and try again"
 }
 
@@ -63,6 +64,7 @@ make_backup() {
   use_database "$DATABASE_URL"
   sparing_disk $backups trunkline store copy --store "$database" --prefix game --to $partial/content/rooms --parallel 4 >/dev/null
   sparing_disk $backups tar --create --gzip --file "$partial/$name" --directory $partial/content .
+  gzip --test "$partial/$name"
   sync "$partial/$name"
   mv "$partial/$name" $backups
   sync $backups
