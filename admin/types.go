@@ -181,12 +181,16 @@ type Backend struct {
 	Draining    bool    `json:"draining"`
 	Rooms       int     `json:"rooms"`
 	Sessions    int     `json:"sessions"` // summed over all nodes
+	// Standby means that the backend is draining, but receives the rooms that no other backend can serve.
+	Standby bool `json:"standby,omitempty"`
 	// GraceMillis is how long the backend keeps its rooms after its tunnel breaks. It is 0 if unknown.
 	GraceMillis float64 `json:"graceMillis,omitempty"`
 	// Health is "degraded" while the backend wants no new rooms, and "failed" while it also gives up its rooms.
 	Health string `json:"health,omitempty"`
 	// OtherStore means that the backend lacks its app's store, so it gets none of the rooms that are kept in that store.
 	OtherStore bool `json:"otherStore,omitempty"`
+	// StoreScan is the progress of the scan of the backend's store. It is nil without a store, with OtherStore, and below feature level 7.
+	StoreScan *StoreScan `json:"storeScan,omitempty"`
 }
 
 // RoomList is one page of GET /v1/rooms. Pass Next as ?after= to get the following page.

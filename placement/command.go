@@ -63,6 +63,9 @@ const (
 	KindCancelReminder Kind = 114
 	KindReportFailure  Kind = 42
 
+	KindSetRoles      Kind = 27
+	KindExpectStandby Kind = 28
+
 	KindCreateWithHome Kind = 43
 	KindSetHome        Kind = 44
 	KindAbandon        Kind = 45
@@ -82,6 +85,8 @@ const (
 	KindHoldReminder  Kind = 112
 	KindRest          Kind = 113
 	KindRestWithRetry Kind = 115
+	KindBeginScan     Kind = 116
+	KindRecordScan    Kind = 117
 )
 
 // Outcome is the status of an applied command.

@@ -242,8 +242,12 @@ type appData struct {
 	store               wire.StoreID
 	memos               map[wire.RoomID]memo
 	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo
+	scans               map[wire.StoreID]Scan
 
 	homes map[wire.RoomID]homeRecord
+
+	rollout      uint64   // see SetRoles
+	standbyNames []string // see ExpectStandby; never changed in place
 }
 
 func (e *appEntry) isUnused() bool {

@@ -46,6 +46,7 @@ const (
 	sectionMemos     // likewise
 	sectionHomes     // likewise
 	sectionRetries   // likewise, after those of sectionReminders
+	sectionScans     // likewise
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -97,6 +98,7 @@ func (t *Table) Snapshot() *Snapshot {
 			f.memos = maps.Clone(e.memos)
 			f.homes = maps.Clone(e.homes)
 			f.retries = maps.Clone(e.retries)
+			f.scans = maps.Clone(e.scans)
 		}
 		s.apps = append(s.apps, f)
 	}
@@ -138,6 +140,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.writeMemos(o, apps)
 	s.writeHomes(o, apps)
 	s.writeRetries(o, apps)
+	s.writeScans(o, apps)
 
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
 	o.writeSection(sectionEnd, end)
@@ -245,6 +248,9 @@ func (a *snapshotApp) layout(c *codec, level uint16) {
 	if level >= HTTPSettingsLevel {
 		c.u64(&a.settings.MaxBody).bool(&a.settings.Compression)
 	}
+	if level >= StandbyLevel {
+		c.u64(&a.rollout).backendNames(&a.standbyNames)
+	}
 }
 
 func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
@@ -281,6 +287,9 @@ func (b *Backend) layout(c *codec, app *uint32, level uint16) {
 	}
 	if level >= MemosLevel {
 		c.store(&b.Store)
+	}
+	if level >= StandbyLevel {
+		c.bool(&b.Standby)
 	}
 }
 
