@@ -203,7 +203,7 @@ type tradingRooms struct {
 func summarize(t *testing.T, list string) (sum tradingRooms) {
 	var store struct {
 		Rooms []struct {
-			Name, Status, Content string
+			Kind, Status, Content string
 			Alarm                 any
 			UnsentPosts           int
 		}
@@ -231,9 +231,9 @@ func summarize(t *testing.T, list string) (sum tradingRooms) {
 		switch {
 		case room.Status == "deleted" && room.UnsentPosts > 0:
 			sum.deletedWithPosts++
-		case room.Name == "vault":
+		case room.Kind == "vault":
 			sum.inVault = len(saved.State.Items)
-		case strings.HasPrefix(room.Name, "clock:"):
+		case room.Kind == "clock":
 			sum.clocks++
 			if saved.State.Rings == 1 {
 				sum.rungOnce++
@@ -262,7 +262,7 @@ func (w *internet) asidePrefixes() []string {
 // awaitWholeGame waits until every item exists once, and every alarm and post has taken effect. Posts in a backup may wind more clocks.
 func (w *internet) awaitWholeGame(minClocks int) (clocks int) {
 	w.t.Helper()
-	harness.Retry(w.t, 3*time.Minute, func() error {
+	harness.Retry(w.t, 2*time.Minute, func() error {
 		time.Sleep(time.Second)
 		got := w.storedRooms("game")
 		clocks = max(got.clocks, minClocks)

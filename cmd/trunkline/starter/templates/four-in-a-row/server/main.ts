@@ -2,4 +2,6 @@ import { serve } from "@trunkline/rooms";
 import { rooms } from "./rooms.ts";
 import { store } from "./store.ts";
 
-serve(rooms, { store, functionTimeout: 15_000 }); // a function that hangs fails, instead of blocking its room
+// A function that hangs fails, instead of blocking its room. A deploy tries `join` and `tick` on copies of running rooms, so guard any
+// outside effects in them with `isDryRun()`.
+serve(rooms, { store, functionTimeout: 15_000, dryRun: ["join", "tick"] });

@@ -3,4 +3,5 @@ import { handlers } from "./rooms.ts";
 import { store } from "./store.ts";
 
 // Serve the game's rooms. After a crash, a spare backend takes over when `grace` has passed, and matches are rewound by up to `saveEvery`.
-serve(handlers.kinds, { store, grace: 200, saveEvery: 1000, functionTimeout: 15_000 });
+// `dryRun` lets a deploy try `join` and `tick` of any typed rooms that you add.
+serve(handlers.kinds, { store, grace: 200, saveEvery: 1000, functionTimeout: 15_000, dryRun: ["join", "tick"] });
