@@ -22,7 +22,7 @@ const (
 // backupState is what a host reports about the daily backups.
 type backupState struct {
 	days      *int     // the setting, if a deploy has recorded one
-	names     []string // oldest first
+	names     []string // sorted
 	age       time.Duration
 	hasFailed bool
 	// isSupported means that the host's Trunkline is later than 0.6.0, which neither copies one snapshot nor sets a store aside.
@@ -31,7 +31,7 @@ type backupState struct {
 
 func parseBackupState(facts map[string]string) backupState {
 	s := backupState{
-		names:       strings.Fields(facts["backups"]),
+		names:       strings.FieldsFunc(facts["backups"], func(r rune) bool { return r == '\n' }),
 		hasFailed:   strings.TrimSpace(facts["backup-state"]) == "failed",
 		isSupported: strings.Contains(facts["store-help"], "set-aside"),
 	}

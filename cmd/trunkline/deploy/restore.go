@@ -148,7 +148,7 @@ func (r *restoration) checkDatabase() error {
 		}
 		u.RawQuery = strings.Replace(u.RawQuery, r.env.database.certificatePath(), path.Join(directory, "database.crt"), 1)
 	}
-	return r.keeper.call("with_database", u.String(), r.env.variables["PGPASSWORD"], "check_database", r.aside)
+	return r.keeper.call("with_database", u.String(), r.saved.env.with(r.env.variables).get("PGPASSWORD"), "check_database", r.aside)
 }
 
 // needsSnapshot reports whether the backup's cluster must replace the present one. A cluster that still has the game stays, because it
@@ -232,7 +232,6 @@ func (r *restoration) restoreCluster() error {
 			return err
 		}
 		if r.nodes.toUpgrade[h] { // an older program might not read the snapshot
-			r.nodes.toUpgrade[h] = false
 			if err := h.call("install_package"); err != nil {
 				return err
 			}
@@ -246,6 +245,7 @@ func (r *restoration) restoreCluster() error {
 	if err != nil {
 		return err
 	}
+	clear(r.nodes.toUpgrade)
 	return r.keeper.call("restore_node", r.keeper.nodeID)
 }
 

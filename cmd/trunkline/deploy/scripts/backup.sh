@@ -85,11 +85,11 @@ save_deployment() {
   sparing_disk "$1" trunkline snapshot save "$1/cluster.snap" >/dev/null
 }
 
-list_backups() { find $backups -maxdepth 1 -regextype posix-extended -regex '.*/[0-9]{8}-[0-9]{6}\.tar\.gz' -printf '%f\n' | sort; }
+list_backups() { find $backups/ -maxdepth 1 -name '*.tar.gz' -printf '%f\n' | sort; }
 
 # prune_backups DAYS also keeps the last DAYS backups, so that neither extra backups nor a week of failures shortens the history.
 prune_backups() {
-  for old in $(list_backups | head -n "-$1"); do
+  for old in $(list_backups | grep -Ex '[0-9]{8}-[0-9]{6}\.tar\.gz' | head -n "-$1"); do
     find "$backups/$old" -mmin "+$(($1 * 24 * 60 - 120))" -delete -printf 'Deleted %p\n' # the timer's start varies by an hour
   done
 }
