@@ -25,7 +25,8 @@ unpack_backup() {
 
   use_newest_program
   quietly tar --list --file "$content/release.tgz" server/main.js
-  quietly trunkline snapshot restore "$content/cluster.snap" --old-key-file "$content/cluster.key" --data-dir "$work/trial" --node-id trial --yes
+  quietly trunkline snapshot restore "$content/cluster.snap" --old-key-file "$content/cluster.key" \
+    --data-dir "$work/trial" --node-id trial --yes
   sparing_disk "$work" trunkline store copy --store "$content/rooms" --to "$work/trial/rooms" --restore
   rm -rf "$work/trial"
 }
