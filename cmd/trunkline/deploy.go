@@ -86,7 +86,8 @@ func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {
 type restoreCommand struct {
 	deployFileFlag
 	setupFlags
-	Backup string `arg:"" optional:"" help:"Backup file on this computer, or the name of one on the first host. Without it, the command lists those."`
+	SwitchStore bool   `help:"Whether to restore into the default database although the hosts use a DATABASE_URL."`
+	Backup      string `arg:"" optional:"" help:"Backup file on this computer, or the name of one on the first host. Without it, the command lists those."`
 }
 
 func (*restoreCommand) Help() string {
@@ -95,5 +96,9 @@ rooms aside, and brings back the backup's rooms, release and variables. It also 
 }
 
 func (c *restoreCommand) Run(ctx context.Context, w *cli) error {
-	return c.runOnHosts(ctx, w, c.config(), func(ctx context.Context, cfg deploy.Config) error { return deploy.Restore(ctx, cfg, c.Backup) })
+	cfg := c.config()
+	if c.SwitchStore {
+		cfg.StoreChange = deploy.SwitchStore
+	}
+	return c.runOnHosts(ctx, w, cfg, func(ctx context.Context, cfg deploy.Config) error { return deploy.Restore(ctx, cfg, c.Backup) })
 }

@@ -209,6 +209,7 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 	game.isRejected("restore "+backup, "password authentication failed")
 	game.write("deploy.env", "")
 	game.isRejected("deploy", "but this deploy would use")
+	game.isRejected("restore "+backup, "set DATABASE_URL, or add --switch-store")
 	match.move()
 }
 

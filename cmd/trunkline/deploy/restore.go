@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -28,7 +29,7 @@ func Restore(ctx context.Context, cfg Config, backup string) error {
 	if err != nil {
 		return err
 	}
-	cfg.Force, cfg.StoreChange = true, SwitchStore
+	cfg.Force = true
 	return withFleet(ctx, cfg, f, true, func(ctx context.Context, hosts *fleet) error {
 		r := restoration{deployment: newDeployment(cfg, hosts, env), keeper: hosts.hosts[0]}
 		r.aside = "game-before-" + time.Now().UTC().Format(releaseNameLayout)
@@ -70,7 +71,7 @@ func (r *restoration) check(ctx context.Context, backup string) error {
 	if h := r.keeper; !r.nodes.needsPackage(h) && !h.backups.isSupported {
 		return h.wrap(errors.New("its Trunkline is too old to restore a backup; add --upgrade"))
 	}
-	if err := errors.Join(r.nodes.check(), r.env.chooseStore(r.fleet, r.StoreChange)); err != nil {
+	if err := errors.Join(r.nodes.check(), r.chooseStore()); err != nil {
 		return err
 	}
 	if err := r.checkNetwork(ctx); err != nil {
@@ -89,6 +90,18 @@ func (r *restoration) check(ctx context.Context, backup string) error {
 		return err
 	}
 	r.chooseVariables()
+	return nil
+}
+
+// chooseStore accepts another location, because the former one may be lost, unless DATABASE_URL seems to have been forgotten.
+func (r *restoration) chooseStore() error {
+	if err := r.env.chooseStore(r.fleet, SwitchStore); err != nil {
+		return err
+	}
+	former := r.env.former
+	if r.env.usesOwnDatabase() && former.url != nil && former.url.Port() != strconv.Itoa(databasePort) && r.StoreChange != SwitchStore {
+		return fmt.Errorf("the hosts use %s; set DATABASE_URL, or add --switch-store to restore into the default database", former)
+	}
 	return nil
 }
 
