@@ -17,6 +17,8 @@ type storeCommand struct {
 	Claim   storeClaimCommand   `cmd:"" help:"Give a room that was saved without a name its name, or delete it."`
 	Discard storeDiscardCommand `cmd:"" help:"Accept the loss of rooms whose state is missing, so that they start empty."`
 	Copy    storeCopyCommand    `cmd:"" help:"Back up, move or restore a store, between directories, PostgreSQL and S3."`
+
+	SetAside storeSetAsideCommand `cmd:"" help:"Give a store in PostgreSQL another prefix, to make room for a restore."`
 }
 
 type storeListCommand struct {
