@@ -121,7 +121,7 @@ func (r *RecordScan) timesOf(due wire.DueRoom) RestTimes {
 }
 
 // remindOfScanned makes sure that a room is loaded no later than the given times. The room may have run since it was read, so it only
-// ever moves a reminder forward, which at worst causes a needless load. It returns false if the app's room limit forbids the reminder.
+// ever makes a reminder earlier, which at worst causes a needless load. It returns false if the app's room limit forbids the reminder.
 func (c *tableState) remindOfScanned(e *appEntry, store wire.StoreID, room wire.RoomID, times RestTimes) bool {
 	_, _, hasRow := c.findRow(e.id, room)
 	if !hasRow && e.atRoomLimit(room) {

@@ -88,7 +88,7 @@ func (l LeftRoom) String() string {
 // OldBackend names an old backend after a successful rollout, and says whether it is still needed or may stop.
 type OldBackend struct {
 	BackendName string `json:"backendName"`
-	// Needed means that rooms require the backend's version, so it is not drained. Any other old backend is drained, and may stop.
+	// Needed means that rooms require the backend's version, so it stays open. Any other old backend is on standby, and may stop.
 	Needed bool `json:"needed"`
 }
 
