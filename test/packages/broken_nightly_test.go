@@ -32,7 +32,7 @@ func TestDeployStopsBrokenReleases(t *testing.T) {
 			game.replace("server/lobby.ts", "  view() {", "  migrate(saved: any) { return saved; }\n  view() {")
 		}
 	}
-	throwingMigration, lossyMigration := migrateWith(`if (saved) throw new Error("a broken release");`), migrateWith("return { ...saved, players: saved.player ?? null };")
+	throwingMigration, lossyMigration := migrateWith(`if (saved) throw new Error("a broken release"); return saved;`), migrateWith("return { ...saved, players: saved.player ?? null };")
 
 	game.run("cp -r server good")
 	for _, release := range []struct {
