@@ -135,7 +135,7 @@ func (g *deployedGame) undoMistake(clocks int) {
 
 	// This guest's token has a key that the backup lacks.
 	for _, s := range w.servers {
-		s.run("systemctl restart trunkline; until trunkline health; do sleep 1; done")
+		s.run("systemctl restart trunkline; until trunkline health; do sleep 1; done") // polls
 	}
 	harness.Check(g.t, os.Remove(g.dir+"/token"))
 	g.trader("wind").must()
@@ -263,7 +263,7 @@ func (w *internet) asidePrefixes() []string {
 func (w *internet) awaitWholeGame(minClocks int) (clocks int) {
 	w.t.Helper()
 	harness.Retry(w.t, 2*time.Minute, func() error {
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // each try reads the whole store
 		got := w.storedRooms("game")
 		clocks = max(got.clocks, minClocks)
 		if want := (tradingRooms{items: 100, distinctItems: 100, inVault: 1, clocks: clocks, rungOnce: clocks}); got != want {

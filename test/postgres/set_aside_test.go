@@ -18,6 +18,7 @@ func TestSetAsideMovesOneStoreAndOverwritesNone(t *testing.T) {
 	expect := func(command, want string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), harness.Binary(t), append(strings.Fields("store "+command), "--store", server.URL)...)
+		cmd.Env = []string{"HOME=" + t.TempDir()}
 		out, _ := cmd.CombinedOutput()
 		if got := string(out) + cmd.ProcessState.String(); !regexp.MustCompile("(?s)" + want).MatchString(got) {
 			t.Errorf("store %s: want %s in:\n%s", command, want, got)
@@ -31,12 +32,12 @@ func TestSetAsideMovesOneStoreAndOverwritesNone(t *testing.T) {
 		harness.Check(t, err)
 		writer, _, err := store.Open(t.Context(), bucket, 1, 7)
 		harness.Check(t, err)
-		harness.Check(t, writer.Commit(t.Context(), store.State{Name: "lobby", Content: []byte(prefix)}))
+		harness.Check(t, writer.Commit(t.Context(), store.State{Name: "Lobby", Content: []byte(prefix)}))
 	}
 
 	expect("set-aside --prefix chess --to-prefix go", "is in use.*status 1")
 	expect("set-aside --prefix chess --to-prefix old", "Moved [1-9].*status 0")
 	expect("set-aside --prefix chess --to-prefix older", "Moved 0 files.*status 0")
-	expect("show lobby --raw --prefix old", "^chessexit status 0")
-	expect("show lobby --raw --prefix go", "^goexit status 0")
+	expect("show Lobby --raw --prefix old", "^chessexit status 0")
+	expect("show Lobby --raw --prefix go", "^goexit status 0")
 }

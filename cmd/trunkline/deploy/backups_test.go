@@ -59,12 +59,13 @@ func TestBackupsKeepPasswordsOffCommandLines(t *testing.T) {
 
 func TestBackupWaitsForEachStepUnlessTheDiskIsFull(t *testing.T) {
 	testenv.NeedTools(t, "bash")
+	const brief, endless = "sleep 0.3", "sleep 60" // both outlast the first check of the disk
 	// The stand-in for stat prints a block's size, the blocks, the free blocks, the inodes and the free inodes.
 	for _, c := range []struct{ disk, step, want string }{
-		{"4096 1000 500 1000 500", "sh -c 'sleep 0.3; echo done; exit 3'", "done\n3\n"},
-		{"4096 100000000 1000000 0 0", "sh -c 'sleep 0.3; echo done'", "done\n0\n"},
-		{"4096 1000 99 1000 500", "sleep 60", "the disk of / is nearly full"},
-		{"4096 1000 500 1000 49", "sleep 60", "the disk of / is nearly full"},
+		{"4096 1000 500 1000 500", "sh -c '" + brief + "; echo done; exit 3'", "done\n3\n"},
+		{"4096 100000000 1000000 0 0", "sh -c '" + brief + "; echo done'", "done\n0\n"},
+		{"4096 1000 99 1000 500", endless, "the disk of / is nearly full"},
+		{"4096 1000 500 1000 49", endless, "the disk of / is nearly full"},
 	} {
 		cmd := exec.Command("bash", "-s")
 		cmd.Stdin = strings.NewReader(script("session.sh") + script("backup.sh") + "stat() { echo " + c.disk + "; }; sparing_disk / " + c.step + "; echo $?")
