@@ -153,7 +153,7 @@ func (g *deployedGame) interruptDeploy(m *match) {
 	fra.run(`! systemctl is-enabled "game@$(ls /opt/game/releases | tail -n 1)"`) // a reboot must not start an unchecked release
 
 	m.move()
-	g.succeeds("deploy", "after an unfinished deploy")
+	g.succeeds("deploy", "Rolling out")
 	g.world.servers["syd"].run(fmt.Sprintf("grep -q 'third release' /opt/game/releases/%s/server/main.js", g.world.liveRelease()))
 	m.move()
 }
