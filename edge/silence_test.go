@@ -71,6 +71,23 @@ func TestRoomsOfASilentBackendMoveWhenAnotherAttaches(t *testing.T) {
 	})
 }
 
+func TestSilentBackendLosesItsRoomsToAStandbyBackend(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "first")
+		defer w.joinSDK(secret, 7, "ann").leave()
+		first := w.r.rooms.Row(room7).Backend
+		w.placer.apply(&placement.RaiseLevel{Level: placement.StandbyLevel})
+		w.placer.apply(&placement.ExpectStandby{App: room7.App, Names: []string{"second"}})
+		w.attachResponsive("second", "")
+
+		fallSilent(b)
+		time.Sleep(2 * Default().Grace)
+		if _, isLive := w.r.env.LiveBackend(first); isLive {
+			t.Error("the silent backend keeps its rooms")
+		}
+	})
+}
+
 // The backend's lease may last for most of the grace period.
 func TestReplacementDoesNotShortenTheGracePeriod(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {

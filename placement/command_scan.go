@@ -70,14 +70,7 @@ func (*RecordScan) NeedsLevel() uint16 { return ScansLevel }
 func (r *RecordScan) layout(c *codec) {
 	p := &r.Page
 	c.app(&r.App).store(&r.Store).u64(&r.ID).room(&r.From).i64(&r.Now).room(&p.Next).bool(&p.Done).u32(&p.Rooms).u32(&p.Skipped)
-
-	count := uint8(len(p.Due))
-	if c.u8(&count, wire.MaxDueRooms); !c.writing && count > 0 {
-		p.Due = make([]wire.DueRoom, count)
-	}
-	for i := range p.Due {
-		c.room(&p.Due[i].Room).i64(&p.Due[i].Alarm).bool(&p.Due[i].Retry)
-	}
+	list(c, &p.Due, wire.MaxDueRooms, func(due *wire.DueRoom) { c.room(&due.Room).i64(&due.Alarm).bool(&due.Retry) })
 }
 
 func (r *RecordScan) apply(c *tableState, _ uint64) Result {

@@ -65,7 +65,7 @@ func (t *Table) HasVersion(app wire.AppID, version string) bool {
 	e := c.appIndex.find(app)
 	return e != nil && slices.ContainsFunc(e.live, func(slot uint32) bool {
 		backend := c.backends.get(slot)
-		return backend.Version == version && (!backend.Draining || backend.Standby)
+		return backend.Version == version && backend.IsUsable()
 	})
 }
 
@@ -79,7 +79,7 @@ func (t *Table) AwaitsStore(app wire.AppID, room wire.RoomID) bool {
 		return false
 	}
 
-	open := filter(t.Candidates(app, nil), func(c *Candidate) bool { return !c.Draining })
+	open := filter(t.Candidates(app, nil), (*Candidate).IsUsable)
 	if needs.Required {
 		open = filterOrAll(open, func(c *Candidate) bool { return c.Version == needs.Version })
 	}

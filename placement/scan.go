@@ -69,7 +69,7 @@ func (t *Table) UnscannedBackends() map[wire.AppID][]Backend {
 			continue
 		}
 		for _, slot := range e.live {
-			if b := c.backends.get(slot); (!b.Draining || b.Standby) && e.isScannable(b.Store) && e.scans[b.Store].State <= ScanRunning {
+			if b := c.backends.get(slot); b.IsUsable() && e.isScannable(b.Store) && e.scans[b.Store].State <= ScanRunning {
 				backends[e.id] = append(backends[e.id], c.backend(slot))
 			}
 		}

@@ -129,6 +129,9 @@ func (t *Table) Rollout(app wire.AppID) uint64 {
 // IsUsable reports whether the backend may receive a room, if only as a last resort.
 func (c Candidate) IsUsable() bool { return !c.Draining || c.Standby }
 
+// IsUsable reports whether the backend is live and may receive a room, if only as a last resort.
+func (b Backend) IsUsable() bool { return !b.Gone && (!b.Draining || b.Standby) }
+
 func (c *codec) backendNames(v *[]string) *codec {
 	list(c, v, MaxStandbyNames, func(name *string) { c.text(name, MaxBackendName) })
 	return c

@@ -29,6 +29,7 @@ type releaseFlags struct {
 	Timeout  server.Duration `help:"Maximum time that a room may take to load and save." placeholder:"TIME" default:"2m" zero:"invalid"`
 	Tolerate int             `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
 	Rate     int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
+	Copies   string          `help:"Rooms whose copies are dry-run: all, or only stored rooms that are not running." enum:"all,stored" default:"all" placeholder:"all|stored"`
 }
 
 func (f *releaseFlags) run(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {
@@ -38,6 +39,9 @@ func (f *releaseFlags) run(ctx context.Context, w *cli, cfg deploy.Config, run f
 	}
 	cfg.Force = f.Force
 	cfg.RolloutFlags = []string{"--watch", f.Watch.String(), "--timeout", f.Timeout.String(), "--tolerate", fmt.Sprint(f.Tolerate), "--rate", fmt.Sprint(f.Rate)}
+	if f.Copies != "all" { // a host with 0.6.0 lacks the flag
+		cfg.RolloutFlags = append(cfg.RolloutFlags, "--copies", f.Copies)
+	}
 	return f.runOnHosts(ctx, w, cfg, run)
 }
 

@@ -90,10 +90,10 @@ func (r *replacementSearch) probeSome(ctx context.Context, b *backend) bool {
 	return false
 }
 
-// candidates returns the app's other backends that could take b's rooms: those that are not draining, and have the version that all of
+// candidates returns the app's other backends that could take b's rooms: those that are open or on standby, and have the version that all of
 // b's rooms require, if there is one.
 func (r *replacementSearch) candidates(b *backend) []placement.Candidate {
-	all := slices.DeleteFunc(r.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || c.Draining })
+	all := slices.DeleteFunc(r.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || !c.IsUsable() })
 	if len(all) == 0 {
 		return nil
 	}

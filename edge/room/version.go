@@ -204,10 +204,10 @@ func (v *Versions) missingSince(version appVersion) time.Time {
 	return v.started
 }
 
-// NoteBackend records that a backend's version is available until the next sweep. It ignores a backend that is gone, is draining or has no
+// NoteBackend records that a backend's version is available until the next sweep. It ignores a backend that is gone, is drained or has no
 // version.
 func (v *Versions) NoteBackend(b placement.Backend) {
-	if b.Version == "" || b.Gone || b.Draining {
+	if b.Version == "" || !b.IsUsable() {
 		return
 	}
 	v.mu.Lock()

@@ -108,5 +108,5 @@ func (s *Scanner) awaitSpace(ctx context.Context, b placement.Backend, stopped p
 func (s *Scanner) isFit(id wire.BackendID) bool {
 	b, exists := s.Cluster.Table().Backend(id)
 	load, _, _ := s.Cluster.Loads.Of(id)
-	return s.Cluster.IsLeader() && exists && !b.Gone && (!b.Draining || b.Standby) && load < wire.LoadDegraded
+	return s.Cluster.IsLeader() && exists && b.IsUsable() && load < wire.LoadDegraded
 }

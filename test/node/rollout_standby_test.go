@@ -39,6 +39,7 @@ func (g *game) failAfterMigration() *counter {
 	return p
 }
 
+// Rule 48.2: A rollout that fails, is killed or is superseded leaves no room without a backend that can load it.
 func TestARolloutNeverCausesTheOutage(t *testing.T) {
 	nodes := startRolloutCluster(t)
 
@@ -59,6 +60,19 @@ func TestARolloutNeverCausesTheOutage(t *testing.T) {
 			g.t.Errorf("got %+v and %v, want a failure of the load", report, err)
 		}
 		g.expectBackend(p, "new")
+	})
+
+	inGo(t, nodes, "it fails after an earlier one has migrated a room", func(g *game) {
+		g.attach(release{Name: "old"})
+		g.restWith("resting", "+7")
+		g.attach(release{Name: "new", Fault: "format"})
+
+		ctx, interrupt := context.WithCancel(g.t.Context())
+		defer interrupt()
+		if report, err := g.rollOut(ctx, onProgress("loading some stored rooms", interrupt)); len(report.Undone) > 0 || len(report.Needed) == 0 {
+			g.t.Errorf("got %+v and %v, want a new backend that is needed", report, err)
+		}
+		g.visit("resting", "new", 8)
 	})
 
 	inGo(t, nodes, "it is killed, and the old backend exits", func(g *game) {

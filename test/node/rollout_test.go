@@ -153,7 +153,8 @@ func TestARolloutWatchesNewRoomsAndEachFunction(t *testing.T) {
 			cfg.Watch = time.Minute
 			onProgress("moving the remaining", func() {
 				harness.Go(g.t, func(ctx context.Context) {
-					for chans.Sleep(ctx, 50*time.Millisecond) && g.nodes[0].Backends(g.app)["new"].Rooms == 0 {
+					for g.nodes[0].Backends(g.app)["new"].Rooms == 0 && ctx.Err() == nil {
+						chans.Sleep(ctx, 50*time.Millisecond) // a goroutine cannot use WaitFor
 					}
 					p.SendText(g.t, "fail")
 				})

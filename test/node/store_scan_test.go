@@ -90,6 +90,7 @@ func TestAdoptingTheSameStoreScansItAgain(t *testing.T) {
 	})
 }
 
+// Proves rule 35.11.
 func TestScanResumesAfterItsBackendAndItsLeaderDie(t *testing.T) {
 	testScan(t, 3, func(a *scanApp) {
 		const rooms = 200
@@ -251,6 +252,7 @@ func (d *copyingDir) Delete(ctx context.Context, folder, name string) error {
 }
 
 // The cluster is lost after each write of a room that posts twice, and a new one starts on the store as it was then.
+// Rule 35.11: A new cluster finds the alarms and unsent posts in its store, and the scan resumes after a failure.
 func TestPostsOfALostClusterArriveExactlyOnce(t *testing.T) {
 	for name, path := range map[string]string{"the sender stays": "/", "the sender is deleted": "/?delete"} {
 		t.Run(name, func(t *testing.T) {

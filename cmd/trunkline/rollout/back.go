@@ -170,22 +170,29 @@ func cannotLoad(id, name string) error {
 	return fmt.Errorf("the old backends cannot load room %s since the new ones have had it", label(id, name))
 }
 
-// checkReturnedRooms checks, after a rollback, all rooms that have run on a new backend, several at a time. It fails if the old backends
-// cannot load one of them.
+// checkReturnedRooms fails if a room still needs the new backends after a rollback. It checks the rooms that have run on them, and a sample
+// of the stored rooms, because they may have saved some before this rollout.
 func (r *rollout) checkReturnedRooms(ctx context.Context) error {
+	visitors := r.trials.listVisitors()
+	var sample admin.CheckResult
+	if checkers := r.fleet.checkers(r.fleet.witnesses()); len(checkers) > 0 {
+		sample, _ = r.cluster.check(ctx, checkers[0], admin.CheckRequest{}) // the visitors can be checked without it
+	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentChecks)
-	for _, id := range r.trials.listVisitors() {
-		group.Go(func() error { return r.checkReturnedRoom(ctx, id) })
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(visitors, sample.Rooms)))) {
+		_, isVisitor := slices.BinarySearch(visitors, id)
+		group.Go(func() error { return r.checkReturnedRoom(ctx, id, isVisitor) })
 	}
 	return group.Wait()
 }
 
-// checkReturnedRoom fails if the old backends cannot load the room after the rollback. It has an old backend check the room, or else relies
-// on the room's history. A room passes if it was already failing, or if nothing can be learned about it.
-func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
+// checkReturnedRoom fails if the old backends cannot load a room, and either a new backend can, or the room has visited one and loaded
+// before that. It has an old backend check the room, or else relies on the room's history.
+func (r *rollout) checkReturnedRoom(ctx context.Context, id string, isVisitor bool) error {
 	why, err := r.cluster.explain(ctx, id)
-	if err != nil || r.judge.baseline.has(id, fault{handler: "load"}) {
+	if err != nil || !isVisitor && r.fleet.hasOnOld(why.Room) {
 		return nil
 	}
 
@@ -196,9 +203,13 @@ func (r *rollout) checkReturnedRoom(ctx context.Context, id string) error {
 	if err == nil && slices.Contains([]string{admin.CheckStored, admin.CheckRunning, admin.CheckRefused}, result.Outcome) {
 		fails = result.FailedHandler == "load"
 	}
+	if !fails {
+		return nil
+	}
 
-	if fails {
-		return cannotLoad(id, why.Room.Name)
+	hasLoadedBefore := isVisitor && !r.judge.baseline.has(id, fault{handler: "load"})
+	if hasLoadedBefore || r.cluster.loadsOnAny(ctx, r.fleet.checkers(r.fleet.new), id) {
+		return cannotLoad(id, cmp.Or(why.Room.Name, result.Name))
 	}
 	return nil
 }

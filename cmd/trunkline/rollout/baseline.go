@@ -171,11 +171,6 @@ func (b *baseline) examine(ctx context.Context, room admin.Room) error {
 // loadsOnStandby reports whether a room loads on an old backend that is no witness. A failed release may have saved the room in a format
 // that only it reads, and must not be declared needless then.
 func (b *baseline) loadsOnStandby(ctx context.Context, room string) bool {
-	return slices.ContainsFunc(b.fleet.checkers(b.fleet.old), func(old admin.Backend) bool {
-		if !old.Standby || b.fleet.isWitness(old.ID, old.BackendName) {
-			return false
-		}
-		result, err := b.cluster.checkSettled(ctx, old, admin.CheckRequest{Room: room})
-		return err == nil && result.FailedHandler != "load" && (result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning)
-	})
+	isOther := func(old admin.Backend) bool { return !old.Standby || b.fleet.isWitness(old.ID, old.BackendName) }
+	return b.cluster.loadsOnAny(ctx, slices.DeleteFunc(b.fleet.checkers(b.fleet.old), isOther), room)
 }

@@ -196,3 +196,11 @@ func (c *cluster) listFailures(ctx context.Context, b admin.Backend, visit func(
 		after = page.Next
 	}
 }
+
+// loadsOnAny reports whether one of the backends runs a room, or can load a copy of it.
+func (c *cluster) loadsOnAny(ctx context.Context, backends []admin.Backend, room string) bool {
+	return slices.ContainsFunc(backends, func(b admin.Backend) bool {
+		result, err := c.checkSettled(ctx, b, admin.CheckRequest{Room: room})
+		return err == nil && result.FailedHandler != "load" && (result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning)
+	})
+}
