@@ -28,6 +28,8 @@ type CheckRequest struct {
 	// DryRun also runs the dry-run handler on the copy of Room, and lists the copy's failures. It never saves the room. A backend that
 	// has the room runs a copy only if the room's kind has that handler, and otherwise responds with CheckRunning.
 	DryRun bool `json:"dryRun,omitempty"`
+	// Running tells a DryRun that the room is running. Its copy then ticks only if the room's kind has the dry-run handler.
+	Running bool `json:"running,omitempty"`
 	// Failures lists what has recently failed in the backend's rooms, including rooms that have since left. Pass the result's Next as
 	// After to continue, until a result has no failures.
 	Failures bool   `json:"failures,omitempty"`

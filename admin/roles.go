@@ -28,14 +28,14 @@ func (c *Client) SetRoles(ctx context.Context, app string, req RolesRequest) (re
 	return result, c.do(ctx, http.MethodPost, "/v1/roles", appFilter(app), req, &result)
 }
 
-// StandbyNames is the body and the response of PUT /v1/standby. It lists the names of the backends that are on standby whenever they
-// connect. A name is removed once a rollout or a canceled drain opens its backend.
-type StandbyNames struct {
+// PreparedBackends is the body and the response of PUT /v1/prepared. It lists the names of the backends that receive no room until their
+// rollout begins, and that keep their role through restarts. A name is removed once a rollout or a canceled drain opens its backend.
+type PreparedBackends struct {
 	Names []string `json:"names"`
 }
 
-// ExpectStandby replaces the names of an app's backends that are on standby whenever they connect, and applies it to connected ones.
+// PrepareBackends replaces the names of an app's prepared backends, and drains the open backends with those names.
 // app may be empty if the cluster has only one.
-func (c *Client) ExpectStandby(ctx context.Context, app string, names []string) error {
-	return c.do(ctx, http.MethodPut, "/v1/standby", appFilter(app), StandbyNames{names}, new(StandbyNames))
+func (c *Client) PrepareBackends(ctx context.Context, app string, names []string) error {
+	return c.do(ctx, http.MethodPut, "/v1/prepared", appFilter(app), PreparedBackends{names}, new(PreparedBackends))
 }

@@ -61,7 +61,7 @@ func (p *Proposer) SetRoles(ctx context.Context, cmd *placement.SetRoles) error 
 	return wrapf(outcomeError(p.commitOnce(ctx, cmd)), "change the roles of backends")
 }
 
-// ExpectStandby commits the names under which an app's backends register on standby.
-func (p *Proposer) ExpectStandby(ctx context.Context, app wire.AppID, names []string) error {
-	return wrapf(outcomeError(p.commitOnce(ctx, &placement.ExpectStandby{App: app, Names: names})), "put backends on standby")
+// PrepareBackends commits the names under which an app's backends register drained.
+func (p *Proposer) PrepareBackends(ctx context.Context, app wire.AppID, names []string) error {
+	return wrapf(outcomeError(p.commitOnce(ctx, &placement.PrepareBackends{App: app, Names: names})), "prepare backends")
 }

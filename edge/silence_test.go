@@ -77,8 +77,9 @@ func TestSilentBackendLosesItsRoomsToAStandbyBackend(t *testing.T) {
 		defer w.joinSDK(secret, 7, "ann").leave()
 		first := w.r.rooms.Row(room7).Backend
 		w.placer.apply(&placement.RaiseLevel{Level: placement.StandbyLevel})
-		w.placer.apply(&placement.ExpectStandby{App: room7.App, Names: []string{"second"}})
 		w.attachResponsive("second", "")
+		second := placement.BackendRole{Backend: w.r.env.Table.Backends(room7.App)[1].ID, Role: placement.RoleStandby}
+		w.placer.apply(&placement.SetRoles{App: room7.App, Roles: []placement.BackendRole{second}})
 
 		fallSilent(b)
 		time.Sleep(2 * Default().Grace)

@@ -63,8 +63,8 @@ const (
 	KindCancelReminder Kind = 114
 	KindReportFailure  Kind = 42
 
-	KindSetRoles      Kind = 27
-	KindExpectStandby Kind = 28
+	KindSetRoles        Kind = 27
+	KindPrepareBackends Kind = 28
 
 	KindCreateWithHome Kind = 43
 	KindSetHome        Kind = 44

@@ -77,8 +77,7 @@ func (g *Register) attach(c *tableState, index uint64, version string, attempt w
 		ID: wire.BackendID(index), App: g.App, BackendName: g.BackendName, Native: g.Native, Incarnation: g.Incarnation,
 		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: max(1, attempt), Login: g.Login, Version: version,
 	}
-	backend.Standby = slices.Contains(e.standbyNames, g.BackendName)
-	backend.Draining = backend.Standby
+	backend.setRole(e.firstRole(g.BackendName))
 	e.live = append(e.live, c.addBackend(backend))
 	c.reportRow(BackendAdded, storedRow{backend: e.live[len(e.live)-1]})
 	c.recordChange(Change{Kind: BackendChanged, App: g.App, Backend: backend.ID})

@@ -246,8 +246,8 @@ type appData struct {
 
 	homes map[wire.RoomID]homeRecord
 
-	rollout      uint64   // see SetRoles
-	standbyNames []string // see ExpectStandby; never changed in place
+	rollout  uint64         // see SetRoles
+	prepared []preparedName // see PrepareBackends; never changed in place
 }
 
 func (e *appEntry) isUnused() bool {

@@ -249,7 +249,7 @@ func (a *snapshotApp) layout(c *codec, level uint16) {
 		c.u64(&a.settings.MaxBody).bool(&a.settings.Compression)
 	}
 	if level >= StandbyLevel {
-		c.u64(&a.rollout).backendNames(&a.standbyNames)
+		c.u64(&a.rollout).prepared(&a.prepared)
 	}
 }
 

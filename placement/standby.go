@@ -9,8 +9,8 @@ import (
 // StandbyLevel is the feature level from which a backend can be on standby, and the table records each app's rollout.
 const StandbyLevel = 7
 
-// MaxStandbyNames limits the names in ExpectStandby.
-const MaxStandbyNames = 512
+// MaxPrepared limits the names in PrepareBackends.
+const MaxPrepared = 512
 
 // Role says which rooms a backend may receive. The values are stored on disk.
 type Role uint8
@@ -68,20 +68,28 @@ func (s *SetRoles) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// ExpectStandby is the command that replaces the names under which an app's backends register on standby. It also puts open backends with
-// those names on standby. A name stays in the list until a backend with that name is opened, so it outlives restarts.
-type ExpectStandby struct {
-	App   wire.AppID
-	Names []string // at most MaxStandbyNames
+// preparedName makes the backends that register under a name start with a role other than RoleOpen.
+type preparedName struct {
+	name string
+	role Role
 }
 
-func (*ExpectStandby) Kind() Kind { return KindExpectStandby }
+// PrepareBackends is the command that replaces an app's prepared names. A backend with such a name is drained, also after a restart, until
+// its rollout puts it on standby. One that is on standby already stays so. Opening a backend removes its name.
+type PrepareBackends struct {
+	App   wire.AppID
+	Names []string // at most MaxPrepared
+}
 
-func (*ExpectStandby) NeedsLevel() uint16 { return StandbyLevel }
+func (*PrepareBackends) Kind() Kind { return KindPrepareBackends }
 
-func (x *ExpectStandby) layout(c *codec) { c.app(&x.App).backendNames(&x.Names) }
+func (*PrepareBackends) NeedsLevel() uint16 { return StandbyLevel }
 
-func (x *ExpectStandby) apply(c *tableState, _ uint64) Result {
+func (x *PrepareBackends) layout(c *codec) {
+	list(c.app(&x.App), &x.Names, MaxPrepared, func(name *string) { c.text(name, MaxBackendName) })
+}
+
+func (x *PrepareBackends) apply(c *tableState, _ uint64) Result {
 	e := c.appIndex.find(x.App)
 	switch {
 	case c.level < StandbyLevel:
@@ -90,10 +98,15 @@ func (x *ExpectStandby) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: NoApp}
 	}
 
-	e.standbyNames = slices.Clone(x.Names)
+	e.prepared = nil
+	for _, name := range x.Names {
+		e.prepared = append(e.prepared, preparedName{name, RoleDrained})
+	}
 	for _, slot := range e.live {
-		if b := c.backends.get(slot); !b.Draining && slices.Contains(x.Names, b.BackendName) {
+		if b := c.backends.get(slot); slices.Contains(x.Names, b.BackendName) && b.Standby {
 			c.setRole(slot, RoleStandby)
+		} else if slices.Contains(x.Names, b.BackendName) {
+			c.setRole(slot, RoleDrained)
 		}
 	}
 	return Result{Outcome: Done}
@@ -102,18 +115,38 @@ func (x *ExpectStandby) apply(c *tableState, _ uint64) Result {
 func (c *tableState) setRole(slot uint32, role Role) {
 	backend := *c.backends.get(slot)
 	begins := role != RoleOpen && !backend.Draining
-	backend.Draining, backend.Standby = role != RoleOpen, role == RoleStandby
+	backend.setRole(role)
 	c.backends.set(slot, &backend)
 
-	if role == RoleOpen {
-		e := c.appIndex.find(backend.App)
-		// Snapshots share the slice.
-		e.standbyNames = slices.DeleteFunc(slices.Clone(e.standbyNames), func(name string) bool { return name == backend.BackendName })
-	}
+	c.appIndex.find(backend.App).keepRole(backend.BackendName, role)
 	if begins {
 		c.reportRow(BackendDraining, storedRow{backend: slot})
 	}
 	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})
+}
+
+func (b *Backend) setRole(role Role) { b.Draining, b.Standby = role != RoleOpen, role == RoleStandby }
+
+// firstRole returns the role with which a backend registers.
+func (a *appData) firstRole(name string) Role {
+	if i := slices.IndexFunc(a.prepared, func(p preparedName) bool { return p.name == name }); i >= 0 {
+		return a.prepared[i].role
+	}
+	return RoleOpen
+}
+
+// keepRole makes a prepared backend's role outlast its restart. It builds a new slice, because snapshots share the present one.
+func (a *appData) keepRole(name string, role Role) {
+	var next []preparedName
+	for _, p := range a.prepared {
+		if p.name == name {
+			p.role = role
+		}
+		if p.role != RoleOpen {
+			next = append(next, p)
+		}
+	}
+	a.prepared = next
 }
 
 // Rollout returns the fencing token of an app's latest rollout, or 0.
@@ -132,9 +165,8 @@ func (c Candidate) IsUsable() bool { return !c.Draining || c.Standby }
 // IsUsable reports whether the backend is live and may receive a room, if only as a last resort.
 func (b Backend) IsUsable() bool { return !b.Gone && (!b.Draining || b.Standby) }
 
-func (c *codec) backendNames(v *[]string) *codec {
-	list(c, v, MaxStandbyNames, func(name *string) { c.text(name, MaxBackendName) })
-	return c
+func (c *codec) prepared(v *[]preparedName) {
+	list(c, v, MaxPrepared, func(p *preparedName) { c.text(&p.name, MaxBackendName).u8((*uint8)(&p.role), uint8(RoleDrained)) })
 }
 
 // list writes or reads up to limit items, after their number as a u16.

@@ -13,7 +13,7 @@ func newStandbyFixture(t *testing.T) (w *fixture, node wire.LeaseID, old wire.Ba
 	node = w.openLease()
 	old = w.registerNative(appA, "old", 1, node).ID
 	w.wantOutcome(Refused, &SetRoles{App: appA, TakeOver: true})
-	w.wantOutcome(Refused, &ExpectStandby{App: appA})
+	w.wantOutcome(Refused, &PrepareBackends{App: appA})
 	w.mustApply(&RaiseLevel{Level: StandbyLevel})
 	return w, node, old
 }
@@ -42,15 +42,17 @@ func TestSupersededRolloutChangesNothing(t *testing.T) {
 	wantRole(t, w.table, old, RoleDrained)
 }
 
-func TestExpectedBackendRegistersOnStandbyUntilItIsOpened(t *testing.T) {
+func TestPreparedBackendKeepsItsRoleThroughRestartsUntilItIsOpened(t *testing.T) {
 	w, node, old := newStandbyFixture(t)
 	early := w.registerNative(appA, "early", 2, node).ID
-	w.mustApply(&ExpectStandby{App: appA, Names: []string{"early", "new"}})
+	w.mustApply(&PrepareBackends{App: appA, Names: []string{"early", "new"}})
 	wantRole(t, w.table, old, RoleOpen)
-	wantRole(t, w.table, early, RoleStandby)
+	wantRole(t, w.table, early, RoleDrained)
 
 	first := w.registerNative(appA, "new", 3, node).ID
-	wantRole(t, w.table, first, RoleStandby)
+	wantRole(t, w.table, first, RoleDrained)
+	w.mustApply(&SetRoles{App: appA, TakeOver: true, Roles: []BackendRole{{first, RoleStandby}}})
+	w.mustApply(&PrepareBackends{App: appA, Names: []string{"new", "next"}})
 	w.mustApply(&MarkGone{Backend: first, Gen: 1})
 	restarted := w.registerNative(appA, "new", 4, node).ID
 	wantRole(t, w.table, restarted, RoleStandby)
@@ -63,14 +65,14 @@ func TestExpectedBackendRegistersOnStandbyUntilItIsOpened(t *testing.T) {
 func TestStandbySurvivesASnapshot(t *testing.T) {
 	w, node, old := newStandbyFixture(t)
 	w.mustApply(&SetRoles{App: appA, Rollout: 7, TakeOver: true, Roles: []BackendRole{{old, RoleStandby}}})
-	w.mustApply(&ExpectStandby{App: appA, Names: []string{"new"}})
+	w.mustApply(&PrepareBackends{App: appA, Names: []string{"new"}})
 	checkGolden(t, "snapshot-standby", hex.EncodeToString(snapshotOf(t, w.table))+"\n")
 
 	if err := w.table.Restore(bytes.NewReader(snapshotOf(t, restoreGolden(t, "snapshot-standby")))); err != nil {
 		t.Fatal(err)
 	}
 	wantRole(t, w.table, old, RoleStandby)
-	wantRole(t, w.table, w.registerNative(appA, "new", 2, node).ID, RoleStandby)
+	wantRole(t, w.table, w.registerNative(appA, "new", 2, node).ID, RoleDrained)
 	if got := w.table.Rollout(appA); got != 7 {
 		t.Errorf("rollout %d", got)
 	}

@@ -315,7 +315,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindTakeLock:          func() Command { return new(TakeLock) },
 	KindDropLock:          func() Command { return new(DropLock) },
 	KindSetRoles:          func() Command { return new(SetRoles) },
-	KindExpectStandby:     func() Command { return new(ExpectStandby) },
+	KindPrepareBackends:   func() Command { return new(PrepareBackends) },
 	KindPutBan:            func() Command { return new(PutBan) },
 	KindRemoveBan:         func() Command { return new(RemoveBan) },
 	KindExpireBans:        func() Command { return new(ExpireBans) },

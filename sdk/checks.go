@@ -65,8 +65,10 @@ func (att *attachment) answerCheck(q tunnel.AskCheck) {
 		} else {
 			inBackground(func(ctx context.Context) checkResult { return att.rehearse(ctx, q.Room) })
 		}
-	case wire.CheckDryRun:
-		inBackground(func(ctx context.Context) checkResult { return att.dryRun(ctx, q.Room) })
+	case wire.CheckDryRun, wire.CheckDryRunOfRunning:
+		inBackground(func(ctx context.Context) checkResult {
+			return att.dryRun(ctx, q.Room, q.Check == wire.CheckDryRunOfRunning)
+		})
 	case wire.CheckFailures:
 		answer(checkResult{body: wire.AppendFailedFunctions(nil, att.b.failureLog.after(q.After))})
 	}
@@ -157,7 +159,7 @@ func (att *attachment) rehearse(ctx context.Context, id wire.RoomID) checkResult
 
 // dryRun runs a copy of a stored room for wire.CheckDryRun. Handlers.DryRun declares that a copy may run next to the real room. Without
 // it, the real room's load waits for the copy, and a room that is already here is not copied.
-func (att *attachment) dryRun(ctx context.Context, id wire.RoomID) checkResult {
+func (att *attachment) dryRun(ctx context.Context, id wire.RoomID, isRunning bool) checkResult {
 	b := att.b
 	running := func(r *Room) checkResult {
 		return checkResult{wire.CheckedRunning, wire.DryRun{Room: wire.CheckedRoom{Name: r.name.get()}}.Encode()}
@@ -182,7 +184,9 @@ func (att *attachment) dryRun(ctx context.Context, id wire.RoomID) checkResult {
 		defer end()
 	}
 
-	outcome, result := newRehearsal(att, stored).dryRun()
+	x := newRehearsal(att, stored)
+	x.skipsTicks = isRunning && !b.kinds.hasDryRun(stored)
+	outcome, result := x.dryRun()
 	return checkResult{outcome, result.Encode()}
 }
 

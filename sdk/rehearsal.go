@@ -31,9 +31,10 @@ var errCopyOnlyReads = errors.New("a copy of a room in a rollout may only GET or
 // sdk/js/backend/room/rehearsal.js is its twin.
 type rehearsal struct {
 	// These never change.
-	room     *Room
-	stored   store.Room
-	isDryRun bool // set before the first step
+	room       *Room
+	stored     store.Room
+	isDryRun   bool // set before the first step
+	skipsTicks bool // likewise
 
 	loaded bool // Load has succeeded; owned by the room's worker
 
@@ -78,7 +79,9 @@ func (x *rehearsal) run() (wire.CheckOutcome, wire.DryRun) {
 		x.await(wire.HandlerDryRun, x.callDryRun)
 	}
 	for _, loop := range x.copyLoops() {
-		x.tick(loop)
+		if !x.skipsTicks {
+			x.tick(loop)
+		}
 	}
 
 	x.await(wire.HandlerSave, x.save)

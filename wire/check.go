@@ -31,9 +31,12 @@ const (
 	// CheckFailures asks what has recently failed in the backend's rooms. The frame's user field is a u64, or empty for 0. The answer is
 	// CheckedNothing, and its user field has the next FailedFunctions with a higher Number, as many as fit.
 	CheckFailures
+	// CheckDryRunOfRunning is CheckDryRun for a room that is running. The copy ticks only if the room's kind has the dryRun handler, because
+	// a running game's tick may expect its sessions, or repeat the real room's effects.
+	CheckDryRunOfRunning
 )
 
-// PingDryRuns is the flag in the answer to CheckPing with which a backend announces CheckDryRun and CheckFailures.
+// PingDryRuns is the flag in the answer to CheckPing with which a backend announces CheckDryRun and the two checks after it.
 const PingDryRuns = 1 << 0
 
 // MaxSample is the largest number of room IDs in the answer to CheckSample.

@@ -22,7 +22,7 @@ type rolloutCommand struct {
 	Tolerate  int             `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
 	Rate      int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
 	Copies    string          `help:"Rooms whose copies are dry-run: all, or only stored rooms that are not running." enum:"all,stored" default:"all" placeholder:"all|stored"`
-	Prepare   bool            `help:"No rollout yet: keep the named backends on standby whenever they connect, until a rollout opens them."`
+	Prepare   bool            `help:"Whether to only prepare a rollout, so that the named backends take no room when they connect."`
 	Backends  []string        `arg:"" optional:"" name:"backend" help:"IDs or names of the new backends. The app's other backends are the old ones."`
 }
 
@@ -74,12 +74,12 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 }
 
 func (c *rolloutCommand) prepare(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	if err := client.ExpectStandby(ctx, app, c.Backends); err != nil {
+	if err := client.PrepareBackends(ctx, app, c.Backends); err != nil {
 		return fmt.Errorf("prepare the rollout: %w", err)
 	}
-	return c.print(w, admin.StandbyNames{Names: c.Backends}, func(t io.Writer) {
+	return c.print(w, admin.PreparedBackends{Names: c.Backends}, func(t io.Writer) {
 		for _, name := range c.Backends {
-			writeRow(t, fmt.Sprintf("backend %q is on standby whenever it connects", name))
+			writeRow(t, fmt.Sprintf("backend %q takes no room until its rollout", name))
 		}
 	})
 }

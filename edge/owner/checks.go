@@ -100,7 +100,7 @@ func (o *Owner) Check(ctx context.Context, id wire.BackendID, q CheckQuestion) (
 	if t == nil {
 		return nil, errNoTunnel
 	}
-	if (q.Check == wire.CheckDryRun || q.Check == wire.CheckFailures) && !t.checks.dryRuns.Load() {
+	if q.Check >= wire.CheckDryRun && q.Check <= wire.CheckDryRunOfRunning && !t.checks.dryRuns.Load() {
 		can, err := t.abilities(ctx) // an older SDK would never answer
 		if err != nil {
 			return nil, err

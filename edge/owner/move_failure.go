@@ -104,9 +104,10 @@ func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 	const fault = "a backend cannot load or save a room"
 	key := h.room.Key
 
-	// A room that has run here since it failed elsewhere may go back, if nothing else is left. One that loads nowhere does not circle.
+	// If nothing else is left, a room may go back after it has run here, or to a standby backend, which may be the only one that reads its
+	// format. Otherwise a room that loads nowhere does not circle.
 	hasRun := isLoaded || !slices.Contains(mv.tried.of(key), h.backend.id)
-	mayGoBack := hasRun && mv.tried.isStale(key)
+	mayGoBack := mv.tried.isStale(key) && (hasRun || mv.hasStandby(key))
 	f := mv.beginMoveToHealthy(h, fault, unproven)
 	if f == nil && mayGoBack {
 		mv.tried.forget(key)
@@ -118,6 +119,10 @@ func (mv *mover) takeFromBackend(h *HostedRoom, unproven, isLoaded bool) {
 
 	f.handover.ProbesStore = isLoaded
 	mv.startAfterUnlock(h, func(ctx context.Context) { mv.moveByForce(ctx, f, mv.findHealthyTarget) })
+}
+
+func (mv *mover) hasStandby(key room.Key) bool {
+	return slices.ContainsFunc(mv.env.Table.Candidates(key.App, nil), func(c placement.Candidate) bool { return c.Standby })
 }
 
 // handlerFailed counts a failure of a handler that runs by itself, such as a tick. After maxHandlerFailures in a row, it moves a room with

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -76,7 +77,14 @@ func (h *roomHandler) checkBackend(r *http.Request) (any, error) {
 		return nil, admin.NotYet.Errorf("check backend %q: it does not support dry runs or failure lists; "+
 			"upgrade its SDK, and give it a save handler", backend.BackendName)
 	}
-	return describeCheck(q, answer), err
+	result := describeCheck(q, answer)
+	if q.Check == wire.CheckSample && answer != nil && backend.Standby { // it may be the only backend that can load these
+		for _, id := range h.history.LastRoomsOf(backend.App, backend.BackendName, wire.MaxSample) {
+			result.Rooms = append(result.Rooms, id.String())
+		}
+		result.Rooms = slices.Compact(slices.Sorted(slices.Values(result.Rooms)))
+	}
+	return result, err
 }
 
 func checkQuestion(app wire.AppID, req admin.CheckRequest) (q owner.CheckQuestion, err error) {
@@ -94,6 +102,8 @@ func checkQuestion(app wire.AppID, req admin.CheckRequest) (q owner.CheckQuestio
 	case req.Room == "":
 		q.Check = wire.CheckSample
 		return q, nil
+	case req.DryRun && req.Running:
+		q.Check = wire.CheckDryRunOfRunning
 	case req.DryRun:
 		q.Check = wire.CheckDryRun
 	}
@@ -124,7 +134,7 @@ func describeCheck(q owner.CheckQuestion, answer *owner.CheckAnswer) admin.Check
 				out.Next = f.Number
 			}
 		}
-	case wire.CheckDryRun:
+	case wire.CheckDryRun, wire.CheckDryRunOfRunning:
 		run := wire.DecodeDryRun(answer.Body)
 		room = run.Room
 		for _, f := range run.Failures {

@@ -37,22 +37,22 @@ func (h *roomHandler) setRoles(r *http.Request) (any, error) {
 	return admin.RolesResult{}, apiError(err)
 }
 
-func (h *roomHandler) expectStandby(r *http.Request) (any, error) {
-	var req admin.StandbyNames
+func (h *roomHandler) prepareBackends(r *http.Request) (any, error) {
+	var req admin.PreparedBackends
 	app, err := h.decodeForStandby(r, &req)
 	if err != nil {
 		return nil, err
 	}
 
-	if len(req.Names) > placement.MaxStandbyNames {
-		return nil, admin.BadRequest.Errorf("got %d names, but the limit is %d", len(req.Names), placement.MaxStandbyNames)
+	if len(req.Names) > placement.MaxPrepared {
+		return nil, admin.BadRequest.Errorf("got %d names, but the limit is %d", len(req.Names), placement.MaxPrepared)
 	}
 	for _, name := range req.Names {
 		if name == "" || len(name) > placement.MaxBackendName {
 			return nil, admin.BadRequest.Errorf("invalid backend name %.64q: use 1 to %d bytes", name, placement.MaxBackendName)
 		}
 	}
-	return req, apiError(h.cluster.ExpectStandby(r.Context(), app, req.Names))
+	return req, apiError(h.cluster.PrepareBackends(r.Context(), app, req.Names))
 }
 
 // decodeForStandby decodes a request's body, and returns the app that ?app= names, or else the cluster's only app.

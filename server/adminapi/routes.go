@@ -68,7 +68,7 @@ func (a *API) routes() []route {
 		{"GET /v1/backends/{backend}/abilities", operator, afterJoin, a.rooms.getAbilities},
 		{"POST /v1/backends/{backend}/check", operator, afterJoin, a.rooms.checkBackend},
 		{"POST /v1/roles", operator, afterJoin, a.rooms.setRoles},
-		{"PUT /v1/standby", operator, afterJoin, a.rooms.expectStandby},
+		{"PUT /v1/prepared", operator, afterJoin, a.rooms.prepareBackends},
 		{"POST /v1/adopt-store", operator, afterJoin, a.rooms.adoptStore},
 
 		{"GET /v1/apps", operator, afterJoin, withOldFields(a.apps.list)},

@@ -8,6 +8,8 @@
 package history
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -322,4 +324,24 @@ func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory)
 		out.Incomplete = &admin.Incomplete{Before: skippedAt, Reason: admin.IncompleteRestart}
 	}
 	return out
+}
+
+// LastRoomsOf returns up to limit rooms that the backends with a name have had, most recent first.
+func (h *History) LastRoomsOf(appID wire.AppID, backendName string, limit int) []wire.RoomID {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.apps[appID] == nil {
+		return nil
+	}
+
+	epochs := map[wire.RoomID]uint64{}
+	for id, r := range h.apps[appID].rooms.All {
+		for _, a := range r.assignments {
+			if a.BackendName == backendName {
+				epochs[id] = a.Epoch
+			}
+		}
+	}
+	ids := slices.SortedFunc(maps.Keys(epochs), func(a, b wire.RoomID) int { return cmp.Compare(epochs[b], epochs[a]) })
+	return ids[:min(limit, len(ids))]
 }

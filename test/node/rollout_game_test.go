@@ -41,6 +41,7 @@ type release struct {
 	Fault      string
 	Room       string // the only one with the fault, or empty
 	LoadMillis int
+	HasDryRun  bool
 
 	ctx context.Context // stops a backend in Go; may be nil
 }
@@ -96,11 +97,16 @@ func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
 
 func (rel release) startInGo(t *testing.T) {
 	ctx, crash := context.WithCancel(cmp.Or(rel.ctx, t.Context()))
+	var dryRun func(*sdk.Room) error
+	if rel.HasDryRun {
+		dryRun = func(*sdk.Room) error { return nil }
+	}
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{rel.Node}, Plain: true, Secret: sdk.Secret(rel.Secret), BackendName: rel.Name, Version: rel.Version,
 		Store: store.Dir(rel.Store), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	}, sdk.Handlers{
-		Load: func(r *sdk.Room) error { return rel.load(ctx, r, crash) },
+		DryRun: dryRun,
+		Load:   func(r *sdk.Room) error { return rel.load(ctx, r, crash) },
 		Join: func(r *sdk.Room, _ *sdk.Session) error {
 			if rel.has(r, "join") {
 				panic("cannot join")

@@ -5,6 +5,9 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os/exec"
 	"slices"
 	"testing"
@@ -12,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
@@ -21,6 +25,17 @@ func (g *game) visit(room, backend string, count int) *counter {
 	p := &counter{room: room, count: count - 1, Client: g.app.Connect(g.t, g.clientOf(room, ""))}
 	g.expectBackend(p, backend)
 	return p
+}
+
+// release unloads a room without players.
+func (g *game) release(room string) {
+	g.t.Helper()
+	harness.WaitFor(g.t, "the players to leave", func() bool { return g.nodes[0].Rooms(g.app)[g.roomID(room).String()].Sessions == 0 })
+	config := sdk.FetchConfig{URL: "http://" + g.nodes[0].Client, Secret: sdk.Secret(g.app.Secret), App: g.app.ID}
+	response, err := sdk.FetchRoom(config, room, httptest.NewRequest(http.MethodGet, "/", nil))
+	harness.Check(g.t, err)
+	harness.Check(g.t, response.Body.Close())
+	harness.WaitFor(g.t, "the room to unload", func() bool { return g.nodes[0].Rooms(g.app)[g.roomID(room).String()].Backend == 0 })
 }
 
 // failAfterMigration interrupts a rollout once the new backend has saved a room in a format that the old one cannot load.
@@ -75,6 +90,21 @@ func TestARolloutNeverCausesTheOutage(t *testing.T) {
 		g.visit("resting", "new", 8)
 	})
 
+	inGo(t, nodes, "the next release cannot load one of many stored rooms", func(g *game) {
+		p := g.failAfterMigration()
+		p.Stop()
+		g.release("room 1")
+		for i := range 200 {
+			g.rest(fmt.Sprint("resting ", i))
+		}
+
+		g.attach(release{Name: "revert"})
+		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.Backends = []string{"revert"} })
+		if report.Failure == nil || report.Failure.Name != "room 1" {
+			g.t.Errorf("got %+v and %v, want a failure of room 1", report, err)
+		}
+	})
+
 	inGo(t, nodes, "it is killed, and the old backend exits", func(g *game) {
 		t := g.t
 		ctx, stopOld := context.WithCancel(t.Context())
@@ -127,8 +157,8 @@ func TestPreparedBackendsTakeNoRoomBeforeTheRollout(t *testing.T) {
 
 	g.attach(release{Name: "new"})
 	g.join("room 2", "") // the emptier backend would get it
-	if b := g.nodes[0].Backends(g.app)["new"]; !b.Standby || b.Rooms > 0 {
-		t.Errorf("got %+v, want an empty backend on standby", b)
+	if b := g.nodes[0].Backends(g.app)["new"]; !b.Draining || b.Standby || b.Rooms > 0 {
+		t.Errorf("got %+v, want an empty backend that is not even a last resort", b)
 	}
 
 	_, err := g.rollOut(t.Context(), nil)

@@ -109,6 +109,16 @@ func TestARolloutBringsTheRoomsBackFromABadRelease(t *testing.T) {
 
 func TestARolloutTriesEveryRunningRoomBeforeTheFirstMove(t *testing.T) {
 	nodes := startRolloutCluster(t)
+	forEachSDK(t, nodes, "a copy does not tick without the dryRun handler", func(g *game) {
+		g.attach(release{Name: "old"})
+		g.join("room 1", "")
+		g.attach(release{Name: "new", Fault: "tick"})
+		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.Watch = 2 * time.Second })
+		if g.expectFailure(report, err, "every", "room 1"); report.Failure.DryRun {
+			g.t.Errorf("got %v, want a failure after the move", err)
+		}
+	})
+
 	for _, fault := range []string{"load", "tick", "save"} {
 		forEachSDK(t, nodes, fault, func(g *game) {
 			g.attach(release{Name: "old"})
@@ -116,7 +126,7 @@ func TestARolloutTriesEveryRunningRoomBeforeTheFirstMove(t *testing.T) {
 				g.join(fmt.Sprint("room ", i), "")
 			}
 			before := g.nodes[0].Rooms(g.app)
-			g.attach(release{Name: "new", Fault: fault, Room: "room 4"})
+			g.attach(release{Name: "new", Fault: fault, Room: "room 4", HasDryRun: fault == "tick"})
 
 			report, err := g.rollOut(g.t.Context(), nil)
 			g.expectFailure(report, err, failingHandlers[fault], "room 4")

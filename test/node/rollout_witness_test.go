@@ -105,6 +105,17 @@ func TestARolloutClaimsOnlyWhatTheOldBackendsShow(t *testing.T) {
 		}
 	})
 
+	inGo(t, nodes, "a copy that fails excuses no real room", func(g *game) {
+		g.attach(release{Name: "old", Fault: "tick", Room: "room 1"})
+		g.rest("room 1")
+		g.attach(release{Name: "new", Fault: "survived"})
+		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) {
+			cfg.Watch = 5 * time.Second
+			onProgress("watching new rooms", func() { g.app.Connect(g.t, g.clientOf("room 2", "")) })(cfg)
+		})
+		g.expectFailure(report, err, "every", "room 2")
+	})
+
 	forEachSDK(t, nodes, "both releases change another room in their load", func(g *game) {
 		g.attach(release{Name: "old", Fault: "write", Room: "room 1"})
 		g.rest("room 1")

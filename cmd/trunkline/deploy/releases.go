@@ -150,8 +150,8 @@ func (r *releases) switchTo(name string) error {
 	if r.live != "" && name != r.live {
 		// The live release serves during the rollout and after a failure. If it cannot start, the new one may be its fix.
 		_ = r.each(func(h *host) error { return h.call("start_backend", r.live, h.nodeID, liveWait) })
-		// A cluster that is too old for standby drains the backends as soon as they have connected.
-		if !r.force && r.putOnStandby(name) != nil {
+		// A cluster that is too old for that drains the backends as soon as they have connected.
+		if !r.force && r.prepare(name) != nil {
 			drained = "drained"
 		}
 	}
@@ -180,9 +180,9 @@ func (r *releases) switchTo(name string) error {
 	return nil
 }
 
-// putOnStandby keeps a release's backends on standby, even before they connect and after a restart. The cluster has one list of such names,
-// so it repeats those of earlier releases that wait on standby.
-func (r *releases) putOnStandby(name string) error {
+// prepare keeps rooms off a release's backends until their rollout, or keeps them on standby through restarts if they are on standby. The
+// cluster has one list of such names, so it repeats those of earlier releases that wait on standby.
+func (r *releases) prepare(name string) error {
 	_, others, err := r.backendsOf(name)
 	if err != nil {
 		return err
@@ -288,7 +288,8 @@ func (r *releases) fail(name string, report rollout.Report, isUndone bool) error
 	hasOpenOthers := slices.ContainsFunc(others, func(b admin.Backend) bool { return !b.Draining })
 	if !isUndone || len(others) == 0 {
 		var opened error
-		if !hasOpenOthers || r.putOnStandby(name) != nil {
+		isOnStandby := !slices.ContainsFunc(own, func(b admin.Backend) bool { return !b.Standby })
+		if !hasOpenOthers || !isOnStandby || r.prepare(name) != nil {
 			opened = r.open(own)
 		}
 		enabled := r.each(func(h *host) error { return h.call("systemctl", "enable", "--quiet", "game@"+name) })

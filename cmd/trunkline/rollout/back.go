@@ -55,9 +55,10 @@ func (r *rollout) undo(ctx context.Context, cause error, report *Report) error {
 }
 
 // lastRoles leaves the new backends on standby after a complete rollback, unless a dry run has shown that they may damage stored rooms.
+// Those that an earlier rollout has left on standby stay so, because they may have saved rooms that no sample has found.
 func (r *rollout) lastRoles(failure *Failure) roleChange {
 	if failure != nil && failure.DryRun {
-		return roleChange{drained: r.fleet.new}
+		return roleChange{drained: slices.DeleteFunc(slices.Clone(r.fleet.new), func(b admin.Backend) bool { return b.Standby })}
 	}
 	return roleChange{}
 }
@@ -174,14 +175,11 @@ func cannotLoad(id, name string) error {
 // of the stored rooms, because they may have saved some before this rollout.
 func (r *rollout) checkReturnedRooms(ctx context.Context) error {
 	visitors := r.trials.listVisitors()
-	var sample admin.CheckResult
-	if checkers := r.fleet.checkers(r.fleet.witnesses()); len(checkers) > 0 {
-		sample, _ = r.cluster.check(ctx, checkers[0], admin.CheckRequest{}) // the visitors can be checked without it
-	}
+	sample := r.cluster.sampleAll(ctx, r.fleet.checkers(r.fleet.new))
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConcurrentChecks)
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(visitors, sample.Rooms)))) {
+	for _, id := range union(visitors, sample) {
 		_, isVisitor := slices.BinarySearch(visitors, id)
 		group.Go(func() error { return r.checkReturnedRoom(ctx, id, isVisitor) })
 	}
@@ -207,7 +205,8 @@ func (r *rollout) checkReturnedRoom(ctx context.Context, id string, isVisitor bo
 		return nil
 	}
 
-	hasLoadedBefore := isVisitor && !r.judge.baseline.has(id, fault{handler: "load"})
+	load := fault{handler: "load"}
+	hasLoadedBefore := isVisitor && !r.judge.baseline.has(id, load) && !r.judge.baseline.hasInCopy(id, load)
 	if hasLoadedBefore || r.cluster.loadsOnAny(ctx, r.fleet.checkers(r.fleet.new), id) {
 		return cannotLoad(id, cmp.Or(why.Room.Name, result.Name))
 	}

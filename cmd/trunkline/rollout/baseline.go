@@ -23,9 +23,10 @@ type baseline struct {
 	fleet   *fleet
 	began   time.Time
 
-	mu     sync.Mutex
-	faults map[string][]fault   // by the room's ID
-	moves  map[string]departure // the first move of each room
+	mu         sync.Mutex
+	faults     map[string][]fault   // of real rooms, by the room's ID
+	copyFaults map[string][]fault   // a copy may fail where the real room would not, so these excuse no real failure but a load
+	moves      map[string]departure // the first move of each room
 }
 
 // departure is the end of a room's stay on the old backends.
@@ -35,7 +36,7 @@ type departure struct {
 }
 
 func newBaseline(c *cluster, f *fleet) *baseline {
-	return &baseline{cluster: c, fleet: f, began: time.Now(), faults: map[string][]fault{}, moves: map[string]departure{}}
+	return &baseline{cluster: c, fleet: f, began: time.Now(), faults: map[string][]fault{}, copyFaults: map[string][]fault{}, moves: map[string]departure{}}
 }
 
 func (b *baseline) isRecent(handler string, at time.Time) bool {
@@ -62,11 +63,18 @@ func (b *baseline) has(room string, f fault) bool {
 	return slices.ContainsFunc(b.faults[room], f.is)
 }
 
-// hasAny reports whether any fault is known in a room.
+// hasInCopy reports whether a fault is known in a room's copy.
+func (b *baseline) hasInCopy(room string, f fault) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.copyFaults[room], f.is)
+}
+
+// hasAny reports whether any fault is known in a room or its copy.
 func (b *baseline) hasAny(room string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.faults[room]) > 0
+	return len(b.faults[room])+len(b.copyFaults[room]) > 0
 }
 
 // hasAnywhere reports whether a fault is known in some room.
@@ -145,7 +153,7 @@ func (b *baseline) test(ctx context.Context, room admin.Room) (admin.CheckResult
 	witness := checkers[max(slices.IndexFunc(checkers, func(c admin.Backend) bool { return c.ID == room.Backend }), 0)]
 
 	if b.fleet.can[witness.ID].DryRuns {
-		result, err := b.cluster.checkSettled(ctx, witness, admin.CheckRequest{Room: room.Room, DryRun: true})
+		result, err := b.cluster.checkSettled(ctx, witness, admin.CheckRequest{Room: room.Room, DryRun: true, Running: isPlaced(room)})
 		if err != nil || result.Outcome != admin.CheckRunning {
 			return result, err
 		}
@@ -159,18 +167,15 @@ func (b *baseline) examine(ctx context.Context, room admin.Room) error {
 	if err != nil {
 		return err
 	}
-	if result.Outcome != admin.CheckHindered {
+	if result.Outcome == admin.CheckRunning {
 		b.add(room.Room, faultsOf(result)...)
+	} else if result.Outcome != admin.CheckHindered {
+		b.mu.Lock()
+		b.copyFaults[room.Room] = faultsOf(result)
+		b.mu.Unlock()
 	}
 
 	why, err := b.cluster.explain(ctx, room.Room)
 	b.readHistory(why, true)
 	return err
-}
-
-// loadsOnStandby reports whether a room loads on an old backend that is no witness. A failed release may have saved the room in a format
-// that only it reads, and must not be declared needless then.
-func (b *baseline) loadsOnStandby(ctx context.Context, room string) bool {
-	isOther := func(old admin.Backend) bool { return !old.Standby || b.fleet.isWitness(old.ID, old.BackendName) }
-	return b.cluster.loadsOnAny(ctx, slices.DeleteFunc(b.fleet.checkers(b.fleet.old), isOther), room)
 }

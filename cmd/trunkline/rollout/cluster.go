@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -203,4 +204,25 @@ func (c *cluster) loadsOnAny(ctx context.Context, backends []admin.Backend, room
 		result, err := c.checkSettled(ctx, b, admin.CheckRequest{Room: room})
 		return err == nil && result.FailedHandler != "load" && (result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning)
 	})
+}
+
+// sampleAll returns the backends' samples of the stored rooms, which for a standby backend include those that it has had. It omits the
+// backends that do not respond.
+func (c *cluster) sampleAll(ctx context.Context, backends []admin.Backend) []string {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	samples := make([][]string, len(backends))
+	var calls sync.WaitGroup
+	for i, b := range backends {
+		calls.Go(func() {
+			result, _ := c.check(ctx, b, admin.CheckRequest{})
+			samples[i] = result.Rooms
+		})
+	}
+	calls.Wait()
+	return union(samples...)
+}
+
+func union(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
 }

@@ -37,12 +37,14 @@ func (d *dryRuns) runStored(ctx context.Context) (int, error) {
 	if sample.Outcome == admin.CheckUnreadable || sample.Outcome == admin.CheckPending {
 		d.cfg.Progress(fmt.Sprintf("warning: backend %q cannot list the stored rooms, so only running rooms are checked; see its log", backends[0].BackendName))
 	}
-	if len(sample.Rooms) == 0 {
+	// A release that has failed may stop only if the new backends can load what it has saved.
+	rooms := union(sample.Rooms, d.cluster.sampleAll(ctx, d.fleet.checkers(d.fleet.leftovers())))
+	if len(rooms) == 0 {
 		return 0, nil
 	}
 
 	d.cfg.Progress("loading some stored rooms without committing")
-	return spread(ctx, sample.Rooms, backends, d.runIfUnloaded)
+	return spread(ctx, rooms, backends, d.runIfUnloaded)
 }
 
 // runIfUnloaded dry-runs a stored room unless it is running. For a room that is already on a new backend, the judge weighs its recent
@@ -110,7 +112,8 @@ func spread[R any](ctx context.Context, rooms []R, backends []admin.Backend, run
 
 // run has a new backend run a copy of a room, and reports whether the copy has passed. The judge decides whether a failure is an error.
 func (d *dryRuns) run(ctx context.Context, b admin.Backend, room admin.Room) (hasPassed bool, err error) {
-	result, err := d.cluster.checkSettled(ctx, b, admin.CheckRequest{Room: room.Room, DryRun: d.fleet.can[b.ID].DryRuns})
+	canDryRun := d.fleet.can[b.ID].DryRuns
+	result, err := d.cluster.checkSettled(ctx, b, admin.CheckRequest{Room: room.Room, DryRun: canDryRun, Running: canDryRun && isPlaced(room)})
 	failure := Failure{Room: room.Room, Name: cmp.Or(result.Name, room.Name), BackendName: b.BackendName}
 	name := label(room.Room, failure.Name)
 	switch {

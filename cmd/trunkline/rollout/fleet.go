@@ -156,6 +156,11 @@ func (f *fleet) witnesses() []admin.Backend {
 	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return (b.Rooms == 0 || b.Standby) && !hasID(serving, b.ID) })
 }
 
+// leftovers returns the old backends that are on standby and no witnesses.
+func (f *fleet) leftovers() []admin.Backend {
+	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return !b.Standby || f.isWitness(b.ID, b.BackendName) })
+}
+
 func (f *fleet) isWitness(id uint64, name string) bool {
 	return f.isOld(id, name) && hasName(f.witnesses(), name)
 }

@@ -51,8 +51,8 @@ func (j *judge) weigh(ctx context.Context, failure *Failure) error {
 	}
 
 	isOld, err := j.failsOnOld(ctx, failure)
-	if isOld && failure.Handler == "load" {
-		isOld = !j.baseline.loadsOnStandby(ctx, failure.Room)
+	if isOld && failure.Handler == "load" { // a failed release may have saved the room in a format that only it reads
+		isOld = !j.cluster.loadsOnAny(ctx, j.fleet.checkers(j.fleet.leftovers()), failure.Room)
 	}
 	if err != nil {
 		// The old backends could not be asked, so nothing excuses the room's failure, and that failure is what ends the rollout.
@@ -78,8 +78,11 @@ func (j *judge) weigh(ctx context.Context, failure *Failure) error {
 // has no such past, so any room counts for it.
 func (j *judge) failsOnOld(ctx context.Context, failure *Failure) (bool, error) {
 	_, hasMoved := j.baseline.departureOf(failure.Room)
+	isUntouched := failure.DryRun || failure.Handler == "load"
 	isKnown := func() bool {
-		return j.baseline.has(failure.Room, failure.fault()) || !hasMoved && !failure.DryRun && j.baseline.hasAnywhere(failure.fault())
+		f := failure.fault()
+		return j.baseline.has(failure.Room, f) || isUntouched && j.baseline.hasInCopy(failure.Room, f) ||
+			!hasMoved && !failure.DryRun && j.baseline.hasAnywhere(f)
 	}
 	if isKnown() {
 		return true, nil
@@ -89,7 +92,6 @@ func (j *judge) failsOnOld(ctx context.Context, failure *Failure) (bool, error) 
 	if err != nil {
 		return false, err
 	}
-	isUntouched := failure.DryRun || failure.Handler == "load"
 	j.baseline.readHistory(why, isUntouched)
 	j.baseline.readLists(ctx)
 	if isUntouched && !isKnown() {

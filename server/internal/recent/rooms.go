@@ -22,6 +22,15 @@ type entry[R any] struct {
 	record  R
 }
 
+// All iterates over the rooms and their records, in no particular order.
+func (s *Rooms[R]) All(yield func(wire.RoomID, *R) bool) {
+	for id, e := range s.byID {
+		if !yield(id, &e.record) {
+			return
+		}
+	}
+}
+
 // Len returns the number of rooms in both groups together.
 func (s *Rooms[R]) Len() int { return len(s.byID) }
 

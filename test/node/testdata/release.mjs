@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError, directoryBucket, serve } from "../../../sdk/js/backend/backend.js";
 
-const { Node, Secret, Store, Name, Version, Fault, Room, LoadMillis } = JSON.parse(process.argv[2]);
+const { Node, Secret, Store, Name, Version, Fault, Room, LoadMillis, HasDryRun } = JSON.parse(process.argv[2]);
 /** @param {{ name: string }} room @param {string} fault */
 const has = (room, fault) => Fault === fault && (!Room || Room === room.name);
 
@@ -29,6 +29,7 @@ serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, 
       if (has(room, "crash")) process.exit(1);
     });
   },
+  ...HasDryRun && { dryRun() {} },
   join(room) {
     if (has(room, "join")) throw new Error("cannot join");
   },

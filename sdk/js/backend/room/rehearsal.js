@@ -106,12 +106,12 @@ export class Rehearsal {
   }
 
   /** Loads the copy, runs some ticks of each game loop, saves it and releases it. A failure skips the remaining ticks and the save. */
-  async run() {
+  async run(mayTick = true) {
     const room = this.#room;
     await this.#step("load", () => this.#load());
     if (this.#isDryRun) await this.#step("dryRun", () => this.#callDryRun());
 
-    for (const ticker of [...room.tickers]) {
+    for (const ticker of mayTick ? [...room.tickers] : []) {
       this.#running = "every";
       const ticks = Math.min(Math.max(Math.floor(REHEARSED_MS / ticker.interval), 1), MAX_TICKS), before = this.#failureCount;
       for (let i = 0; i < ticks && this.#mayContinue && this.#failureCount === before; i++) await ticker.step();
@@ -132,7 +132,7 @@ export class Rehearsal {
    * the copy without calling `release`, because the real room may have been loaded by the time that the copy continues.
    * @returns {Promise<Result>}
    */
-  dryRun() {
+  dryRun(mayTick = true) {
     this.#isDryRun = true;
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
@@ -142,7 +142,7 @@ export class Rehearsal {
         this.#room.evict();
         resolve(this.#result);
       }, DRY_RUN_MS).unref();
-      this.run().then(resolve, reject).finally(() => clearTimeout(timer));
+      this.run(mayTick).then(resolve, reject).finally(() => clearTimeout(timer));
     });
   }
 

@@ -19,7 +19,7 @@ import { handlerNumber } from "../handlers.js";
 /** The kinds of the Trace frames in which the node asks for a rollout's check, and the backend answers. */
 export const ASK_CHECK = 32;
 const CHECKED = 33;
-const PING = 1, SAMPLE = 2, ROOM = 3, DRY_RUN = 4, FAILURES = 5;
+const PING = 1, SAMPLE = 2, ROOM = 3, DRY_RUN = 4, FAILURES = 5, DRY_RUN_OF_RUNNING = 6;
 const PING_DRY_RUNS = 1;
 const NOTHING = 0, RUNNING = 1, STORED = 2, LEAVING = 3, UNREADABLE = 4;
 const OUTCOMES_OF_COPIES = { stored: STORED, refused: 5, hindered: 6 };
@@ -43,7 +43,7 @@ export function answerCheck(router, tunnel, { code: check, room: id, index, user
   else if (check === ROOM) void rehearse(router, tunnel, id).catch(unreadable).then(send);
   else if (check === CHECK_STORE && router.scanner) send(router.scanner.describe());
   else if (check === CHECK_SCAN && router.scanner) void router.scanner.scan(router.app, id).then(send);
-  else if (check === DRY_RUN) void dryRun(router, tunnel, id).catch(unreadable).then(send);
+  else if (check === DRY_RUN || check === DRY_RUN_OF_RUNNING) void dryRun(router, tunnel, id, check !== DRY_RUN).catch(unreadable).then(send);
   else if (check === FAILURES) send(listFailures(router, Buffer.from(user)));
 }
 
@@ -127,10 +127,10 @@ async function rehearse(router, tunnel, id) {
 
 /**
  * Dry-runs a copy of a stored room. The handler `dryRun` declares that a copy may run next to the real room. Without it, the real room's
- * load waits for the copy, and a room that is already here is not copied.
- * @param {Router} router @param {Tunnel} tunnel @param {bigint} id @returns {Promise<Answer>}
+ * load waits for the copy, a room that is already here is not copied, and the copy of a running room does not tick.
+ * @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {boolean} isRunning @returns {Promise<Answer>}
  */
-async function dryRun(router, tunnel, id) {
+async function dryRun(router, tunnel, id, isRunning) {
   const running = (/** @type {RoomState} */ room) => ({ code: RUNNING, user: encodeDryRun(room.name) });
   const before = router.rooms.get(id);
   if (before?.runsHandlers && !before.kind.has("dryRun")) return running(before);
@@ -141,7 +141,7 @@ async function dryRun(router, tunnel, id) {
   if (isExclusive && room?.canSend) return running(room);
   if (isExclusive && router.hasHandlersOf(id)) return { code: LEAVING };
 
-  const copy = new Rehearsal(router, tunnel, id, stored).dryRun();
+  const copy = new Rehearsal(router, tunnel, id, stored).dryRun(!(isRunning && isExclusive));
   if (isExclusive) router.delayLoad(id, copy);
   const { outcome, failed, failures } = await copy;
   return { code: OUTCOMES_OF_COPIES[outcome], user: encodeDryRun(stored.name ?? "", failed, failures) };
