@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -181,6 +182,12 @@ func TestAlarmsSurviveTheLossOfTheCluster(t *testing.T) {
 // changeOften counts the log's commands from a room's first alarm to its release. Even an idle leader adds entries without any.
 func (a *alarmApp) changeOften(t *testing.T) {
 	const room, commits, perCommit = wire.RoomID(1), 20, 500
+	harness.WaitFor(t, "the store's scan, which adds entries too", func() bool {
+		for _, b := range a.nodes[0].Backends(a.App) {
+			return b.StoreScan != nil && b.StoreScan.State == admin.StoreScanDone
+		}
+		return false
+	})
 	player := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + a.nodes[0].Client}, Token: a.token, Room: room.String()})
 	harness.WaitFor(t, "the room's row", func() bool { return a.status(room) == "firm" })
 	commands := func() (sum float64) {
