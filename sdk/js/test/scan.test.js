@@ -17,7 +17,8 @@ const OUTBOX = { lastCounter: 1, name: "", posts: [{ epoch: 1n, counter: 1, time
 async function setUp(t) {
   /** @type {Map<string, Map<string, Buffer>>} */
   const folders = new Map();
-  const hooks = { before(/** @type {string} */ _folder) {}, listings: 0 };
+  /** @type {{ before: (folder: string) => void, listings: number }} */
+  const hooks = { before() {}, listings: 0 };
   const filesIn = (/** @type {string} */ folder) => {
     hooks.before(folder);
     return folders.get(folder) ?? new Map();
