@@ -15,7 +15,6 @@ const (
 	StoreScanPending = "pending" // no backend has begun; the leader's log says why if that lasts
 	StoreScanRunning = "running"
 	StoreScanDone    = "done"
-	StoreScanSkipped = "skipped" // the cluster already had the store when it was upgraded to a version that scans
 )
 
 // StoreScan is the progress of the search for alarms and unsent posts in a store.

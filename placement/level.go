@@ -63,7 +63,7 @@ func (t *Table) Level() uint16 {
 
 // RaiseLevel is the command that raises the table's feature level. A node that does not support the new level fails to apply the entry. The
 // outcome is Stale unless the level increases. When a MultiRegion cluster with open leases reaches ShortLeasesLevel, its profile becomes
-// ShorteningLeases. At ScansLevel, the stores that apps already have are marked as ScanSkipped.
+// ShorteningLeases.
 type RaiseLevel struct{ Level uint16 }
 
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }
@@ -77,9 +77,6 @@ func (l *RaiseLevel) apply(c *tableState, _ uint64) Result {
 	shortensLeases := c.level < ShortLeasesLevel && l.Level >= ShortLeasesLevel && c.cluster.Profile == MultiRegion
 	if shortensLeases && len(c.leases) > 0 {
 		c.cluster.Profile = ShorteningLeases
-	}
-	if c.level < ScansLevel && l.Level >= ScansLevel {
-		c.skipScans()
 	}
 	c.level = l.Level
 	return Result{Outcome: Done}

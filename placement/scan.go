@@ -18,7 +18,6 @@ const (
 	ScanPending ScanState = iota // the table has no record of the store
 	ScanRunning
 	ScanDone
-	ScanSkipped // the app already had the store when the table reached ScansLevel, so its alarms have reminders
 )
 
 // Scan is the progress of the search for alarms and unsent posts in one store. AdoptStore and Recover discard it, because the store may
@@ -34,7 +33,7 @@ type Scan struct {
 }
 
 func (s *Scan) layout(c *codec) {
-	c.u8((*uint8)(&s.State), uint8(ScanSkipped)).u64(&s.ID).room(&s.Next).u64(&s.Rooms).u64(&s.Found).u64(&s.Skipped)
+	c.u8((*uint8)(&s.State), uint8(ScanDone)).u64(&s.ID).room(&s.Next).u64(&s.Rooms).u64(&s.Found).u64(&s.Skipped)
 }
 
 // isScannable reports whether a store is the app's, or may become it. Until the app has a store, each backend's store is scanned, so that
@@ -75,15 +74,6 @@ func (t *Table) UnscannedBackends() map[wire.AppID][]Backend {
 		}
 	}
 	return backends
-}
-
-// skipScans marks the stores that the apps already have as not needing a scan. An upgrade thus wakes no room.
-func (c *tableState) skipScans() {
-	for _, e := range c.apps.values() {
-		if e != nil && e.store != 0 && !e.deleting {
-			e.scans = map[wire.StoreID]Scan{e.store: {State: ScanSkipped}}
-		}
-	}
 }
 
 // discardScans makes all stores need a scan.

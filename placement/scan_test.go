@@ -97,7 +97,8 @@ func TestAdoptionAndRecoveryRepeatTheScan(t *testing.T) {
 	w.wantScan(rightStore, ScanPending)
 }
 
-func TestUpgradeScansNoStoreThatIsInUse(t *testing.T) {
+// The table cannot record a restore or an adoption below ScansLevel.
+func TestUpgradeScansTheStoreThatIsInUse(t *testing.T) {
 	w := newNeedsFixture(t, ScansLevel-1)
 	id := w.start("", rightStore)
 	w.place(1, id)
@@ -105,12 +106,9 @@ func TestUpgradeScansNoStoreThatIsInUse(t *testing.T) {
 	w.wantOutcome(Refused, &RecordScan{Now: scanTime})
 
 	w.mustApply(&RaiseLevel{Level: ScansLevel})
-	w.wantScan(rightStore, ScanSkipped)
-	w.reminders().want(nil)
-	if got := w.table.UnscannedBackends(); len(got) != 0 {
+	if got := w.table.UnscannedBackends(); len(got[appA]) != 1 {
 		t.Errorf("unscanned: %+v", got)
 	}
-	w.mustApply(&AdoptStore{appA, id})
 	w.wantScan(rightStore, ScanPending)
 }
 

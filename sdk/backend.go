@@ -75,6 +75,7 @@ type Backend struct {
 	uploads   uploadBudget
 
 	failureLog failureLog
+	createdAt  time.Time
 
 	lease           lease.Deadline             // handlers start only while it is valid
 	attached        atomic.Pointer[attachment] // nil without a tunnel
@@ -114,7 +115,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	}
 
 	b := &Backend{
-		cfg: cfg, kinds: kinds, warnings: loglimit.New(cfg.Log, loglimit.Interval),
+		cfg: cfg, kinds: kinds, warnings: loglimit.New(cfg.Log, loglimit.Interval), createdAt: time.Now(),
 		roomTable: roomTable{rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{})},
 		workers:   workerPool{handoff: make(chan *worker)},
 	}

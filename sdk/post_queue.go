@@ -21,6 +21,8 @@ const (
 	unknownKindWait = 10 * time.Minute
 	// turnTime is how long the remaining posts are tried after an earlier post was given up, even if they have grown too old behind it.
 	turnTime = 10 * time.Minute
+	// postGrace is how long a new backend gives up no post for its age. A post from a backup may be days old without ever having failed.
+	postGrace = time.Hour
 )
 
 // postQueue holds a room's committed posts to one target, and decides what follows from the result of each try. A try is one sending of

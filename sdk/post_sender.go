@@ -270,7 +270,7 @@ func (s *postSender) fillQueues(app wire.AppID) {
 
 // newQueue returns an empty queue for a target. If a failure of Handlers.PostFailed has reloaded the room, the queue waits out its pause.
 func (s *postSender) newQueue(target wire.RoomID) *postQueue {
-	q := &postQueue{epoch: s.epoch, target: target}
+	q := &postQueue{epoch: s.epoch, target: target, turnEnds: s.b.createdAt.Add(postGrace)}
 	if retry := s.b.retries.find(s.retryKey(q)); !retry.isDue() {
 		q.wait(retry.due, "the room's own handler for failed posts has failed; see its backend's log")
 	}

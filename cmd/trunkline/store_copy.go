@@ -77,12 +77,15 @@ func (c *storeCopyCommand) copy(ctx context.Context, w *cli, source, target list
 		job.Target = targetDir{dir, c.To, source}
 	}
 	if database, isDatabase := source.(store.Postgres); isDatabase && !c.Move { // a move must see the commits that precede its freeze
-		snapshot, err := openSnapshot(ctx, database)
-		if err != nil {
+		switch snapshot, err := openSnapshot(ctx, database); {
+		case errors.Is(err, errNoTransactions):
+			w.warn("cannot read one snapshot, because " + err.Error() + "; connect directly, or use PgBouncer's transaction mode")
+		case err != nil:
 			return storecopy.Result{}, adviseOnPostgres(ctx, database, err)
+		default:
+			defer snapshot.close()
+			job.Source, job.SourceIsSnapshot = snapshot, true
 		}
-		defer snapshot.close()
-		job.Source, job.SourceIsSnapshot = snapshot, true
 	}
 	return job.Run(ctx)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -27,6 +28,7 @@ const (
 )
 
 var (
+	errNoTransactions     = errors.New("the connection pooler allows no transactions")
 	errSnapshotIsReadOnly = errors.New("a snapshot is read-only")
 	binaryResults         = []int16{1}
 )
@@ -38,6 +40,7 @@ type postgresSnapshot struct {
 	live    store.Postgres
 	queries chan snapshotQuery
 	cancel  context.CancelFunc
+	begun   chan struct{} // closed when the transaction has begun
 	done    chan struct{} // closed when the transaction is over
 	err     error         // why it is over; set before done is closed
 }
@@ -48,7 +51,7 @@ type snapshotQuery struct {
 	rows chan [][][]byte
 }
 
-// openSnapshot begins the transaction. The caller must call close.
+// openSnapshot begins the transaction. The caller must call close. It returns errNoTransactions for a pooler in statement mode.
 func openSnapshot(ctx context.Context, live store.Postgres) (*postgresSnapshot, error) {
 	if _, err := live.List(ctx, "store"); err != nil { // rejects an invalid table or prefix, and a standby
 		return nil, fmt.Errorf("read the source: %w", err)
@@ -59,7 +62,7 @@ func openSnapshot(ctx context.Context, live store.Postgres) (*postgresSnapshot, 
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
-	s := &postgresSnapshot{live: live, queries: make(chan snapshotQuery), cancel: cancel, done: make(chan struct{})}
+	s := &postgresSnapshot{live: live, queries: make(chan snapshotQuery), cancel: cancel, begun: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(s.done)
 		s.err = driver.ErrBadConn
@@ -68,6 +71,15 @@ func openSnapshot(ctx context.Context, live store.Postgres) (*postgresSnapshot, 
 			return driver.ErrBadConn // closes the connection, and with it the transaction
 		})
 	}()
+
+	select {
+	case <-s.begun:
+	case <-s.done:
+		if failure, ok := errors.AsType[*pgconn.PgError](s.err); ok && strings.HasPrefix(failure.Message, "transaction blocks not allowed") {
+			cancel()
+			return nil, errNoTransactions
+		}
+	}
 	return s, nil
 }
 
@@ -79,6 +91,9 @@ func (s *postgresSnapshot) close() {
 // serve runs the transaction until a statement fails or ctx is cancelled.
 func (s *postgresSnapshot) serve(ctx context.Context, conn *pgconn.PgConn) error {
 	err := conn.Exec(ctx, fmt.Sprintf(beginSnapshotSQL, quotedTable(s.live))).Close()
+	if err == nil {
+		close(s.begun)
+	}
 	for err == nil {
 		select {
 		case first := <-s.queries:

@@ -26,7 +26,7 @@ func (h *roomHandler) adoptStore(r *http.Request) (any, error) {
 
 var scanStates = map[placement.ScanState]string{
 	placement.ScanPending: admin.StoreScanPending, placement.ScanRunning: admin.StoreScanRunning,
-	placement.ScanDone: admin.StoreScanDone, placement.ScanSkipped: admin.StoreScanSkipped,
+	placement.ScanDone: admin.StoreScanDone,
 }
 
 func (h *describer) describeScan(b placement.Backend) *admin.StoreScan {

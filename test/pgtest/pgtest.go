@@ -133,7 +133,8 @@ func (s *Server) StartBouncer(ctx context.Context) (url string, err error) {
 
 // With server_round_robin, consecutive transactions of a client use different connections even without load.
 const bouncerConfig = `[databases]
-* = host=%s port=%s
+statements = host=%[1]s port=%[2]s dbname=postgres pool_mode=statement
+* = host=%[1]s port=%[2]s
 [pgbouncer]
 listen_addr = %s
 listen_port = %s

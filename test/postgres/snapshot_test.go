@@ -163,3 +163,17 @@ func TestBackupReadsOneSnapshot(t *testing.T) {
 	}
 	expectOneInstant(t, restored)
 }
+
+func TestBackupThroughAPoolerWithoutTransactionsWarns(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	startTrading(t, server.URL)
+	address, err := url.Parse(startBouncer(t, server))
+	harness.Check(t, err)
+	address.Path = "/statements"
+
+	output, err := copyStore(t, address.String(), t.TempDir())
+	if err != nil || !strings.Contains(output, "allows no transactions") || !strings.Contains(output, "lost or duplicated") {
+		t.Errorf("got %v: %s", err, output)
+	}
+}

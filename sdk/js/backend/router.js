@@ -44,6 +44,7 @@ export class Router {
   unsavableRooms = new Map();
   retries = new Retries();
   failureLog = new FailureLog();
+  startedAt = Date.now();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
   /** @type {import("./room/streaks.js").UnloadedStreaks} */

@@ -9,7 +9,7 @@ import { isId, readRoom } from "../store/inspect.js";
 /** @import { Bucket } from "../store/store.js" */
 
 /** @typedef {{ id: bigint, alarm: number, retry: boolean }} DueRoom */
-/** @typedef {DueRoom & { epoch?: bigint, isForeign?: boolean, error?: unknown }} ScannedRoom the result of reading one room, without its content */
+/** @typedef {DueRoom & { epoch?: bigint, isForeign?: boolean, isLarge?: boolean, error?: unknown }} ScannedRoom the result of reading one room, without its content */
 /** @typedef {{ rooms: number, skipped: number, epoch: bigint, due: DueRoom[] }} Page */
 
 export const CHECK_STORE = 8, CHECK_SCAN = 9;
@@ -19,6 +19,8 @@ const MAX_DUE_ROOMS = 58, HEAD_SIZE = 25, DUE_ROOM_SIZE = 17;
 
 /** The number of rooms that a scan reads concurrently. */
 const BATCH = 8;
+/** After a room of this size, a scan next to running rooms reads one room at a time, because hashing a batch would stall them. */
+const LARGE_ROOM = 64 << 10;
 /** Bounds a page, and so the work that is repeated after a crash. */
 const PAGE_MS = 1000;
 /** Follows a failed read, so that a store that fails only some reads gives few rooms a needless load. */
@@ -44,6 +46,8 @@ export class StoreScanner {
   #expiry;
   /** A store of another app would otherwise log each of its rooms. */
   #hasLoggedForeign = false;
+  /** The size of the next batch. It starts at 1, and grows by one after each batch without a large room. */
+  #batchSize = 1;
 
   /** @param {Bucket} bucket @param {StoreMonitor} store its monitor @param {Log} log @param {() => boolean} hasRooms */
   constructor(bucket, store, log, hasRooms) {
@@ -79,7 +83,7 @@ export class StoreScanner {
     /** @type {Page} */
     const page = { rooms: 0, skipped: 0, epoch: 0n, due: [] }, deadline = performance.now() + PAGE_MS;
     while (ids.length && page.due.length + BATCH <= MAX_DUE_ROOMS && performance.now() < deadline) {
-      const batch = new Set(ids.subarray(0, BATCH)); // a bucket may list a folder more than once
+      const batch = new Set(ids.subarray(0, this.#hasRooms() ? this.#batchSize : BATCH)); // a bucket may list a folder more than once
       await this.#scanBatch(app, [...batch], page);
       while (batch.has(ids[0])) ids = ids.subarray(1);
     }
@@ -110,6 +114,7 @@ export class StoreScanner {
     if (hasFailed) await this.#store.confirmID();
 
     for (const room of rooms) this.#add(page, room);
+    this.#batchSize = rooms.some(({ isLarge }) => isLarge) ? 1 : Math.min(this.#batchSize + 1, BATCH);
     if (hasFailed) await sleep(FAILURE_PAUSE_MS);
     else if (this.#hasRooms()) await sleep(performance.now() - start);
     else await nextTurn(); // a bucket in memory never yields to the tunnel's heartbeats
@@ -118,9 +123,9 @@ export class StoreScanner {
   /** @param {Buffer | undefined} app @param {bigint} id @returns {Promise<ScannedRoom>} */
   async #read(app, id) {
     try {
-      const { alarm, unsentPosts, name, epoch } = await readRoom(this.#store, id.toString(36)) ?? {};
-      const isForeign = Boolean(app && name && !isNameOf(app, name, id));
-      return { id, alarm: alarm && !alarm.retries ? alarm.time : 0, retry: Boolean(unsentPosts || alarm?.retries), epoch, isForeign };
+      const { alarm, unsentPosts, name, epoch, content } = await readRoom(this.#store, id.toString(36)) ?? {};
+      const isForeign = Boolean(app && name && !isNameOf(app, name, id)), isLarge = (content?.length ?? 0) > LARGE_ROOM;
+      return { id, alarm: alarm && !alarm.retries ? alarm.time : 0, retry: Boolean(unsentPosts || alarm?.retries), epoch, isForeign, isLarge };
     } catch (error) {
       return { id, alarm: 0, retry: true, error };
     }

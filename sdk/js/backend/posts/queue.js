@@ -11,6 +11,8 @@ const MAX_BATCH = 32 << 10;
 const NEAR_MS = 3000;
 /** After a post is given up, no other post of its queue is given up for its age during this time, so that those behind it get tried. */
 const TURN_MS = 600_000;
+/** How long a new backend gives up no post for its age. A post from a backup may be days old without ever having failed. */
+const GRACE_MS = 3_600_000;
 
 /** How long a try may be unanswered before it counts as stuck. An operator's inquiry waits for the results of younger tries. */
 export const SLOW_TRY_MS = 1000;
@@ -28,11 +30,12 @@ export class PostQueue {
   /** The highest counter among the posts that were sent in a try that got no response. The target may have handled those posts. */
   #lastUnanswered = 0;
   /** Until this time, no post is given up because of its age. */
-  #turnEnds = 0;
+  #turnEnds;
 
-  /** @param {string} id the ID of the target room */
-  constructor(id) {
+  /** @param {string} id the ID of the target room @param {number} startedAt when the backend started */
+  constructor(id, startedAt) {
     this.id = id;
+    this.#turnEnds = startedAt + GRACE_MS;
   }
 
   /** Returns the oldest posts that fit into one batch, and at least one, for the next try. @param {string} name the sender's */

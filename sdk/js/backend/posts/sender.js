@@ -256,7 +256,7 @@ export class PostSender {
   #queueOf(id) {
     const known = this.#queues.get(id);
     if (known) return known;
-    const queue = new PostQueue(id);
+    const queue = new PostQueue(id, this.#router.startedAt);
     this.#queues.set(id, queue);
 
     // Start the new queue paused if the pause after an exception in `postFailed` still runs. That pause outlasts the room's reload.

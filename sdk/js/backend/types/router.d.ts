@@ -53,6 +53,7 @@ export declare class Router {
     unsavableRooms: Map<string, import("./commit/unsavable.js").Candidates>;
     retries: Retries;
     failureLog: FailureLog;
+    startedAt: number;
     /** @param {Kinds} kinds @param {Log} log @param {Limits} limits @param {Bucket} [store] */
     constructor(kinds: Kinds, log: Log, limits: Limits, store?: Bucket);
     get sessionCount(): number;

@@ -75,6 +75,11 @@ test("a healthy game does not fail because of what the dry run makes up", async 
     "caller": [empty, class extends Cards { view() { return this.state.players[caller().user].hand; } }],
     "first user": [empty, class extends Cards { view() { return this.state.players[this.online[0]].hand; } }],
     "set by join": [empty, class extends Cards { view() { return this.state.host.since; } join() { this.state.host = { since: 1 }; } }],
+    "repaired by join": [{ state: { players: {}, host: "ann" } }, class extends Room {
+      state = { players: {}, host: null };
+      view() { return this.state.host && this.state.players[this.state.host].name; }
+      join() { this.state.players[this.state.host = this.user] = { name: "" }; }
+    }],
     "invited only": [empty, class extends Cards { join() { this.state.players[this.user].hand = []; } }],
     "display name": [{ ...busy, state: { players: { Ann: { hand: [] } } } }, class extends Cards { view() { return this.state.players[this.userName].hand; } }],
     "refusal": [busy, class extends Cards { join() { throw refuse("full"); } }],

@@ -9,6 +9,7 @@ export type DueRoom = {
 export type ScannedRoom = DueRoom & {
     epoch?: bigint;
     isForeign?: boolean;
+    isLarge?: boolean;
     error?: unknown;
 };
 export type Page = {
@@ -21,7 +22,7 @@ export type Page = {
 /** @import { StoreMonitor } from "./monitor.js" */
 /** @import { Bucket } from "../store/store.js" */
 /** @typedef {{ id: bigint, alarm: number, retry: boolean }} DueRoom */
-/** @typedef {DueRoom & { epoch?: bigint, isForeign?: boolean, error?: unknown }} ScannedRoom the result of reading one room, without its content */
+/** @typedef {DueRoom & { epoch?: bigint, isForeign?: boolean, isLarge?: boolean, error?: unknown }} ScannedRoom the result of reading one room, without its content */
 /** @typedef {{ rooms: number, skipped: number, epoch: bigint, due: DueRoom[] }} Page */
 export declare const CHECK_STORE = 8, CHECK_SCAN = 9;
 /** Scans a backend's store, one page at a time. Between pages it keeps only the room IDs. */

@@ -14,8 +14,8 @@ export declare class PostQueue {
     problem: string;
     /** The milliseconds between the last try and the next. It is 0 unless the last has failed. */
     pause: number;
-    /** @param {string} id the ID of the target room */
-    constructor(id: string);
+    /** @param {string} id the ID of the target room @param {number} startedAt when the backend started */
+    constructor(id: string, startedAt: number);
     /** Returns the oldest posts that fit into one batch, and at least one, for the next try. @param {string} name the sender's */
     nextBatch(name: string): Post[];
     /**

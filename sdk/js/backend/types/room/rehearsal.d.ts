@@ -27,11 +27,11 @@ export declare class Rehearsal {
     /** @param {Router} original @param {Tunnel} tunnel @param {bigint} id @param {RoomSnapshot} snapshot */
     constructor(original: Router, tunnel: Tunnel, id: bigint, { name, kind, content, alarm }: RoomSnapshot);
     /** Loads the copy, runs some ticks of each game loop, saves it and releases it. A failure skips the remaining ticks and the save. */
-    run(): Promise<Result>;
+    run(mayTick?: boolean): Promise<Result>;
     /**
      * Is like `run`, but also calls the handler `dryRun`, and continues after any failure but that of `load`. After DRY_RUN_MS, it abandons
      * the copy without calling `release`, because the real room may have been loaded by the time that the copy continues.
      * @returns {Promise<Result>}
      */
-    dryRun(): Promise<Result>;
+    dryRun(mayTick?: boolean): Promise<Result>;
 }
