@@ -120,7 +120,7 @@ func (a *scanApp) expectFired(n int) {
 // expectNoScan checks that for a minute no room is loaded, and that the leader says why exactly once.
 func (a *scanApp) expectNoScan(backend, reason string) {
 	a.t.Helper()
-	time.Sleep(time.Minute)
+	time.Sleep(time.Minute) // nothing may happen meanwhile
 	warnings := strings.Count(a.nodes.WaitLeader().Log(), reason)
 	if scan, loads := a.scan(backend), a.loads.Load(); scan.State != admin.StoreScanPending || loads != 0 || warnings != 1 {
 		a.t.Fatalf("the scan is %+v, with %d loads and %d warnings about %q", scan, loads, warnings, reason)

@@ -63,11 +63,11 @@ func TestScanLoadsNoRoomBeforeItsAlarmAndRunsOnce(t *testing.T) {
 			}
 			return nil
 		}})
-		time.Sleep(4 * time.Minute)
+		time.Sleep(4 * time.Minute) // nothing may happen before the alarms
 		if a.loads.Load() != 0 || listings.Load() != 0 {
 			a.t.Errorf("%d rooms were loaded early, and %d read again", a.loads.Load(), listings.Load())
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the alarms become due
 		a.expectFired(10)
 	})
 }
@@ -98,7 +98,7 @@ func TestScanResumesAfterItsBackendAndItsLeaderDie(t *testing.T) {
 		var listings atomic.Int64
 		slow := watchedDir{a.dir, func(string) error {
 			listings.Add(1)
-			time.Sleep(500 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond) // a slow store keeps the scan running
 			return nil
 		}}
 
@@ -151,7 +151,7 @@ func TestScanSkipsNoRoomWhileTheStoreFails(t *testing.T) {
 					return nil
 				}})
 				a.awaitScan("one", scanOf(100, 100))
-				time.Sleep(time.Minute)
+				time.Sleep(time.Minute) // the alarms become due
 				a.expectFired(100)
 			})
 		})
@@ -265,7 +265,7 @@ func TestPostsOfALostClusterArriveExactlyOnce(t *testing.T) {
 				response, err := sdk.FetchRoom(sdk.FetchConfig{URL: "http://" + node.Client, Secret: sdk.Secret(a.app.Secret), HTTPClient: node.HTTPClient()}, "sender", req)
 				harness.Check(a.t, err)
 				response.Body.Close()
-				time.Sleep(10 * time.Second)
+				time.Sleep(10 * time.Second) // the posts get time to be sent
 				stop()
 				node.Kill()
 

@@ -226,7 +226,7 @@ func (r scanRun) probe() time.Duration {
 func (r scanRun) probeUntil(isDone func() bool) (times []time.Duration) {
 	r.probe()
 	for len(times)%5 != 0 || len(times) == 0 || !isDone() {
-		time.Sleep(probeInterval)
+		time.Sleep(probeInterval) // the probe's pace
 		times = append(times, r.probe())
 	}
 	slices.Sort(times)

@@ -27,7 +27,7 @@ func (r *rollout) undo(ctx context.Context, cause error, report *Report) error {
 	}
 
 	if r.fleet.hasSwitchedBefore() { // the standby side may be a release that has failed
-		return NotUndoneError{fmt.Errorf("%w. The new backends were already serving, and still do. To go back, roll out to the old ones", cause)}
+		return NotUndoneError{fmt.Errorf("%w. The new backends were already serving and still do, and the others stay on standby", cause)}
 	}
 
 	r.Progress(fmt.Sprintf("%v; bringing the rooms back", cause))

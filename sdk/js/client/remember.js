@@ -10,7 +10,11 @@ import { decodeText } from "./runtime.js";
  * @property {boolean | "tab"} [remember] stay the same user after a reload: in all tabs if true, or only in this one
  */
 
-/** A token, and when it arrived by this machine's clock, which may differ from the node's. @typedef {{ token: string, at: number }} Saved */
+/**
+ * A token, and when it arrived by this machine's clock, which may differ from the node's. `former` has the last rejected tokens, which a
+ * cluster accepts again once it is restored from a snapshot.
+ * @typedef {{ token: string, at: number, former?: string[] }} Saved
+ */
 
 /** The logins that could not be written to the browser's storage, by storage and key. @type {Record<string, Saved | undefined>} */
 const unsaved = {};
@@ -94,20 +98,25 @@ const newUser = async ({ nickname, remember, ...app }) =>
  */
 export const remembered = (options, old, rejected) => inTurn(async () => {
   const { nickname } = options, slot = slotOf(options.app, options.remember), saved = slot.read();
-  let token;
+  const renew = async (/** @type {string} */ Authorization) => (await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization })).token;
+  let token, former = saved?.former;
   if (saved) {
     const { iat, exp, name, renewable } = claimsOf(saved.token);
     const used = Math.abs(Date.now() - saved.at) / 1000 / (exp - iat), isOld = saved.token === old;
     if (confirmed[slot.name] && used < 0.5 && !isOld && (!nickname || nickname === name)) return saved.token;
 
     try {
-      ({ token } = await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization: saved.token }));
+      token = await renew(saved.token);
     } catch (error) {
       const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
       // An older node has no route for renewal, and its tokens are not renewable. Such a login lasts as long as its token.
       const oldNode = code === "not_found" || code === "not_renewable" && !renewable, passing = !code || status >= 429;
       if ((oldNode || passing) && used < 1 && !(isOld && rejected)) return saved.token;
       if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
+
+      const earlier = Array.isArray(former) ? former : [];
+      for (const one of earlier) token ??= await renew(one).catch(() => undefined);
+      former = [saved.token, ...earlier].slice(0, 3);
     }
   }
 
@@ -117,7 +126,7 @@ export const remembered = (options, old, rejected) => inTurn(async () => {
     if (other && other.token !== saved?.token) return other.token;
   }
 
-  slot.write({ token, at: Date.now() });
+  slot.write({ token, at: Date.now(), former });
   confirmed[slot.name] = true;
   return token;
 });

@@ -139,6 +139,15 @@ test("only a refusal of the login creates a new user", async (t) => {
   }
 });
 
+test("a guest who met a blank cluster is the same user again once it is restored", async (t) => {
+  const cluster = fakeCluster(t), got = [], serve = globalThis.fetch;
+  let known;
+  t.mock.method(globalThis, "fetch", (url, request) =>
+    url.endsWith("/renew") && claims(request.headers.Authorization).id !== known ? refuse(401, "not_renewable") : serve(url, request));
+  for (known of ["user1", "user2", "user2", "user3", "user1", "user1"]) got.push(await userIn(await newPage()));
+  assert.deepEqual([got, cluster.users], [["user1", "user2", "user2", "user3", "user1", "user1"], 3]);
+});
+
 test("a login at an older node lasts as long as its token, although newer nodes refuse to renew it", async (t) => {
   const cluster = Object.assign(fakeCluster(t), { old: true, renew: () => refuse(401, "not_renewable") }), got = [];
   for (const hours of [0, 1, 25]) {
