@@ -44,7 +44,7 @@ function fakeCluster(t) {
   const cluster = { users: 0, renewals: 0, now: Date.now(), renew() {} };
   t.mock.method(Date, "now", () => cluster.now);
   t.mock.method(globalThis, "fetch", async (url, { headers, body }) => {
-    const renews = url.endsWith("/renew"), failure = renews && await cluster.renew(url);
+    const renews = url.endsWith("/renew"), failure = renews && await cluster.renew(url, headers);
     if (failure) return failure;
     const user = renews ? claims(headers.Authorization) : { id: "user" + ++cluster.users, renewable: !cluster.old && JSON.parse(body).renewable };
     const iat = renews ? ++cluster.renewals : 0, payload = { ...user, name: JSON.parse(body).nickname ?? user.name, iat, exp: iat + 86400 };
@@ -140,10 +140,9 @@ test("only a refusal of the login creates a new user", async (t) => {
 });
 
 test("a guest who met a blank cluster is the same user again once it is restored", async (t) => {
-  const cluster = fakeCluster(t), got = [], serve = globalThis.fetch;
+  const cluster = fakeCluster(t), got = [];
   let known;
-  t.mock.method(globalThis, "fetch", (url, request) =>
-    url.endsWith("/renew") && claims(request.headers.Authorization).id !== known ? refuse(401, "not_renewable") : serve(url, request));
+  cluster.renew = (_, headers) => claims(headers.Authorization).id !== known && refuse(401, "not_renewable");
   for (known of ["user1", "user2", "user2", "user3", "user1", "user1"]) got.push(await userIn(await newPage()));
   assert.deepEqual([got, cluster.users], [["user1", "user2", "user2", "user3", "user1", "user1"], 3]);
 });
