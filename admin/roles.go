@@ -31,11 +31,12 @@ func (c *Client) SetRoles(ctx context.Context, app string, req RolesRequest) (re
 // PreparedBackends is the body and the response of PUT /v1/prepared. It lists the names of the backends that receive no room until their
 // rollout begins, and that keep their role through restarts. A name is removed once a rollout or a canceled drain opens its backend.
 type PreparedBackends struct {
-	Names []string `json:"names"`
+	Names   []string `json:"names"`
+	Standby bool     `json:"standby,omitempty"` // they are on standby instead, as after a rollout that was not undone
 }
 
-// PrepareBackends replaces the names of an app's prepared backends, and drains the open backends with those names.
+// PrepareBackends replaces the names of an app's prepared backends, and puts the open backends with those names on standby.
 // app may be empty if the cluster has only one.
-func (c *Client) PrepareBackends(ctx context.Context, app string, names []string) error {
-	return c.do(ctx, http.MethodPut, "/v1/prepared", appFilter(app), PreparedBackends{names}, new(PreparedBackends))
+func (c *Client) PrepareBackends(ctx context.Context, app string, req PreparedBackends) error {
+	return c.do(ctx, http.MethodPut, "/v1/prepared", appFilter(app), req, new(PreparedBackends))
 }

@@ -61,7 +61,7 @@ func (p *Proposer) SetRoles(ctx context.Context, cmd *placement.SetRoles) error 
 	return wrapf(outcomeError(p.commitOnce(ctx, cmd)), "change the roles of backends")
 }
 
-// PrepareBackends commits the names under which an app's backends register drained.
-func (p *Proposer) PrepareBackends(ctx context.Context, app wire.AppID, names []string) error {
-	return wrapf(outcomeError(p.commitOnce(ctx, &placement.PrepareBackends{App: app, Names: names})), "prepare backends")
+// PrepareBackends commits the names under which an app's backends register drained or on standby.
+func (p *Proposer) PrepareBackends(ctx context.Context, cmd *placement.PrepareBackends) error {
+	return wrapf(outcomeError(p.commitOnce(ctx, cmd)), "prepare backends")
 }

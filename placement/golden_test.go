@@ -88,7 +88,7 @@ func sampleCommands() []Command {
 		&Rest{ReleaseAttached{Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, 7}, 1_700_000_000_000, 24},
 		&RestWithRetry{Rest{ReleaseAttached{Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, 7}, 1_700_000_000_000, 24}, 1_600_000_000_000},
 		&SetRoles{App: app, Rollout: 26, TakeOver: true, Roles: []BackendRole{{6, RoleStandby}, {11, RoleDrained}}},
-		&PrepareBackends{App: app, Names: []string{"blue", "green"}},
+		&PrepareBackends{App: app, Standby: true, Names: []string{"blue", "green"}},
 		&BeginScan{Backend: 6},
 		&RecordScan{app, 25, 24, 2, wire.ScanPage{Next: 9, Rooms: 4, Skipped: 1, Due: []wire.DueRoom{{Room: 8, Alarm: 5, Retry: true}}}, 1_700_000_000_000},
 	}

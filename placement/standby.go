@@ -74,11 +74,12 @@ type preparedName struct {
 	role Role
 }
 
-// PrepareBackends is the command that replaces an app's prepared names. A backend with such a name is drained, also after a restart, until
-// its rollout puts it on standby. One that is on standby already stays so. Opening a backend removes its name.
+// PrepareBackends is the command that replaces an app's prepared names. A backend with such a name registers drained, until its rollout puts
+// it on standby. One that is already open or on standby may have saved rooms, and so goes on standby. Opening a backend removes its name.
 type PrepareBackends struct {
-	App   wire.AppID
-	Names []string // at most MaxPrepared
+	App     wire.AppID
+	Standby bool     // all names start on standby
+	Names   []string // at most MaxPrepared
 }
 
 func (*PrepareBackends) Kind() Kind { return KindPrepareBackends }
@@ -86,7 +87,7 @@ func (*PrepareBackends) Kind() Kind { return KindPrepareBackends }
 func (*PrepareBackends) NeedsLevel() uint16 { return StandbyLevel }
 
 func (x *PrepareBackends) layout(c *codec) {
-	list(c.app(&x.App), &x.Names, MaxPrepared, func(name *string) { c.text(name, MaxBackendName) })
+	list(c.app(&x.App).bool(&x.Standby), &x.Names, MaxPrepared, func(name *string) { c.text(name, MaxBackendName) })
 }
 
 func (x *PrepareBackends) apply(c *tableState, _ uint64) Result {
@@ -100,13 +101,15 @@ func (x *PrepareBackends) apply(c *tableState, _ uint64) Result {
 
 	e.prepared = nil
 	for _, name := range x.Names {
-		e.prepared = append(e.prepared, preparedName{name, RoleDrained})
+		role := RoleDrained
+		if x.Standby {
+			role = RoleStandby
+		}
+		e.prepared = append(e.prepared, preparedName{name, role})
 	}
 	for _, slot := range e.live {
-		if b := c.backends.get(slot); slices.Contains(x.Names, b.BackendName) && b.Standby {
+		if b := c.backends.get(slot); slices.Contains(x.Names, b.BackendName) && (x.Standby || b.IsUsable()) {
 			c.setRole(slot, RoleStandby)
-		} else if slices.Contains(x.Names, b.BackendName) {
-			c.setRole(slot, RoleDrained)
 		}
 	}
 	return Result{Outcome: Done}

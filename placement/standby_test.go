@@ -47,7 +47,7 @@ func TestPreparedBackendKeepsItsRoleThroughRestartsUntilItIsOpened(t *testing.T)
 	early := w.registerNative(appA, "early", 2, node).ID
 	w.mustApply(&PrepareBackends{App: appA, Names: []string{"early", "new"}})
 	wantRole(t, w.table, old, RoleOpen)
-	wantRole(t, w.table, early, RoleDrained)
+	wantRole(t, w.table, early, RoleStandby)
 
 	first := w.registerNative(appA, "new", 3, node).ID
 	wantRole(t, w.table, first, RoleDrained)
@@ -60,6 +60,9 @@ func TestPreparedBackendKeepsItsRoleThroughRestartsUntilItIsOpened(t *testing.T)
 	w.mustApply(&Drain{Backend: restarted})
 	wantRole(t, w.table, restarted, RoleOpen)
 	wantRole(t, w.table, w.registerNative(appA, "new", 5, node).ID, RoleOpen)
+
+	w.mustApply(&PrepareBackends{App: appA, Standby: true, Names: []string{"crashed"}})
+	wantRole(t, w.table, w.registerNative(appA, "crashed", 6, node).ID, RoleStandby)
 }
 
 func TestStandbySurvivesASnapshot(t *testing.T) {

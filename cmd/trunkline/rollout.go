@@ -23,6 +23,7 @@ type rolloutCommand struct {
 	Rate      int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
 	Copies    string          `help:"Rooms whose copies are dry-run: all, or only stored rooms that are not running." enum:"all,stored" default:"all" placeholder:"all|stored"`
 	Prepare   bool            `help:"Whether to only prepare a rollout, so that the named backends take no room when they connect."`
+	Standby   bool            `help:"With --prepare, whether the named backends are on standby instead, also after a restart."`
 	Backends  []string        `arg:"" optional:"" name:"backend" help:"IDs or names of the new backends. The app's other backends are the old ones."`
 }
 
@@ -32,6 +33,8 @@ func (c *rolloutCommand) check() error {
 		return usageErrorf("name the new backends, or else select them with --to-version")
 	case c.Prepare && c.ToVersion != "":
 		return usageErrorf("--prepare needs the names of the new backends")
+	case c.Standby && !c.Prepare:
+		return usageErrorf("--standby needs --prepare")
 	case c.Watch <= 0 || c.Timeout <= 0:
 		return usageErrorf("--watch and --timeout must be positive, such as 10s")
 	case c.Tolerate < 0:
@@ -74,12 +77,13 @@ func (c *rolloutCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 }
 
 func (c *rolloutCommand) prepare(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	if err := client.PrepareBackends(ctx, app, c.Backends); err != nil {
+	req := admin.PreparedBackends{Names: c.Backends, Standby: c.Standby}
+	if err := client.PrepareBackends(ctx, app, req); err != nil {
 		return fmt.Errorf("prepare the rollout: %w", err)
 	}
-	return c.print(w, admin.PreparedBackends{Names: c.Backends}, func(t io.Writer) {
+	return c.print(w, req, func(t io.Writer) {
 		for _, name := range c.Backends {
-			writeRow(t, fmt.Sprintf("backend %q takes no room until its rollout", name))
+			writeRow(t, fmt.Sprintf("backend %q is held back until its rollout", name))
 		}
 	})
 }

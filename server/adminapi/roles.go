@@ -52,7 +52,7 @@ func (h *roomHandler) prepareBackends(r *http.Request) (any, error) {
 			return nil, admin.BadRequest.Errorf("invalid backend name %.64q: use 1 to %d bytes", name, placement.MaxBackendName)
 		}
 	}
-	return req, apiError(h.cluster.PrepareBackends(r.Context(), app, req.Names))
+	return req, apiError(h.cluster.PrepareBackends(r.Context(), &placement.PrepareBackends{App: app, Standby: req.Standby, Names: req.Names}))
 }
 
 // decodeForStandby decodes a request's body, and returns the app that ?app= names, or else the cluster's only app.

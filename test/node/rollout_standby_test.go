@@ -98,10 +98,14 @@ func TestARolloutNeverCausesTheOutage(t *testing.T) {
 			g.rest(fmt.Sprint("resting ", i))
 		}
 
-		g.attach(release{Name: "revert"})
-		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.Backends = []string{"revert"} })
-		if report.Failure == nil || report.Failure.Name != "room 1" {
-			g.t.Errorf("got %+v and %v, want a failure of room 1", report, err)
+		for _, name := range []string{"old", "revert"} {
+			if name != "old" {
+				g.attach(release{Name: name})
+			}
+			report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) { cfg.Backends = []string{name} })
+			if report.Failure == nil || report.Failure.Name != "room 1" {
+				g.t.Errorf("to %s: got %+v and %v, want a failure of room 1", name, report, err)
+			}
 		}
 	})
 

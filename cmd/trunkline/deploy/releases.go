@@ -180,14 +180,14 @@ func (r *releases) switchTo(name string) error {
 	return nil
 }
 
-// prepare keeps rooms off a release's backends until their rollout, or keeps them on standby through restarts if they are on standby. The
+// prepare keeps rooms off a release's backends until their rollout, or with --standby keeps them on standby through restarts. The
 // cluster has one list of such names, so it repeats those of earlier releases that wait on standby.
-func (r *releases) prepare(name string) error {
+func (r *releases) prepare(name string, flags ...string) error {
 	_, others, err := r.backendsOf(name)
 	if err != nil {
 		return err
 	}
-	command := []string{"trunkline", "rollout", "--prepare", "--app", appID}
+	command := append([]string{"trunkline", "rollout", "--prepare", "--app", appID}, flags...)
 	for _, h := range r.hosts {
 		command = append(command, name+"-"+h.nodeID)
 	}
@@ -288,8 +288,7 @@ func (r *releases) fail(name string, report rollout.Report, isUndone bool) error
 	hasOpenOthers := slices.ContainsFunc(others, func(b admin.Backend) bool { return !b.Draining })
 	if !isUndone || len(others) == 0 {
 		var opened error
-		isOnStandby := !slices.ContainsFunc(own, func(b admin.Backend) bool { return !b.Standby })
-		if !hasOpenOthers || !isOnStandby || r.prepare(name) != nil {
+		if !hasOpenOthers || r.prepare(name, "--standby") != nil {
 			opened = r.open(own)
 		}
 		enabled := r.each(func(h *host) error { return h.call("systemctl", "enable", "--quiet", "game@"+name) })

@@ -38,7 +38,8 @@ func (d *dryRuns) runStored(ctx context.Context) (int, error) {
 		d.cfg.Progress(fmt.Sprintf("warning: backend %q cannot list the stored rooms, so only running rooms are checked; see its log", backends[0].BackendName))
 	}
 	// A release that has failed may stop only if the new backends can load what it has saved.
-	rooms := union(sample.Rooms, d.cluster.sampleAll(ctx, d.fleet.checkers(d.fleet.leftovers())))
+	onStandby := slices.DeleteFunc(d.fleet.checkers(d.fleet.old), func(b admin.Backend) bool { return !b.Standby })
+	rooms := union(sample.Rooms, d.cluster.sampleAll(ctx, onStandby))
 	if len(rooms) == 0 {
 		return 0, nil
 	}

@@ -83,6 +83,11 @@ function inTurn(task) {
   return lastChange = lastChange.catch(() => {}).then(() => globalThis.navigator?.locks?.request("trunkline login", once)).then(once, once);
 }
 
+/** @param {{ code?: string, status: number }} error @returns {undefined} */
+function unlessTemporary(error) {
+  if (!error.code || error.status >= 429) throw error;
+}
+
 /** @param {App & Guest} options @returns {Promise<string>} */
 const newUser = async ({ nickname, remember, ...app }) =>
   (await post(app, nickname ? "login/nickname" : "login/anonymous", 5000,
@@ -115,7 +120,7 @@ export const remembered = (options, old, rejected) => inTurn(async () => {
       if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
 
       const earlier = Array.isArray(former) ? former : [];
-      for (const one of earlier) token ??= await renew(one).catch(() => undefined);
+      for (const one of earlier) token ??= await renew(one).catch(unlessTemporary);
       former = [saved.token, ...earlier].slice(0, 3);
     }
   }

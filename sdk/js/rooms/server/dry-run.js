@@ -87,7 +87,7 @@ export class DryRun {
 
     const first = seal(isolatedCopy(instance.firstState, "state"));
     const worksWith = (/** @type {object} */ state) => !this.#tryStrangersView(state).threw;
-    const failsForEveryone = !readUser && (hasJoined || !readState || record.isMigrated && worksWith(first)); // otherwise the view may rely on `join`
+    const failsForEveryone = !readUser && (hasJoined || !readState); // otherwise the view may rely on `join`
     if (failsForEveryone || record.isMigrated && worksWith(seal(withMissing(record.state, first)))) this.#host.report(error);
   }
 

@@ -76,7 +76,9 @@ test("a healthy game does not fail because of what the dry run makes up", async 
     "first user": [empty, class extends Cards { view() { return this.state.players[this.online[0]].hand; } }],
     "set by join": [empty, class extends Cards { view() { return this.state.host.since; } join() { this.state.host = { since: 1 }; } }],
     "repaired by join": [{ state: { players: {}, host: "ann" } }, class extends Room {
+      version = 2;
       state = { players: {}, host: null };
+      migrate(saved) { return saved; }
       view() { return this.state.host && this.state.players[this.state.host].name; }
       join() { this.state.players[this.state.host = this.user] = { name: "" }; }
     }],
