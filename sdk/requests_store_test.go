@@ -24,6 +24,9 @@ type watchedDir struct {
 }
 
 func (d *watchedDir) Create(ctx context.Context, folder, name string, data []byte) error {
+	if isMarker(name) {
+		return d.Dir.Create(ctx, folder, name, data)
+	}
 	d.creates.Add(1)
 	if f := d.onCreate.Load(); f != nil {
 		(*f)()

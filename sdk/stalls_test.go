@@ -36,7 +36,9 @@ func (d *hangingDir) pass(folder string) {
 }
 
 func (d *hangingDir) Create(ctx context.Context, folder, name string, data []byte) error {
-	d.pass(folder)
+	if !isMarker(name) {
+		d.pass(folder)
+	}
 	return d.Dir.Create(ctx, folder, name, data)
 }
 

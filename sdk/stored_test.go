@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
@@ -29,12 +30,15 @@ type failingDir struct {
 }
 
 func (d *failingDir) Create(ctx context.Context, folder, name string, data []byte) error {
-	if d.failing.Load() {
+	if d.failing.Load() && !isMarker(name) {
 		d.failures.record("failed")
 		return errors.New("disk full")
 	}
 	return d.Dir.Create(ctx, folder, name, data)
 }
+
+// isMarker recognizes the file that a backend writes in the background after a room's first commit, at a time that no test controls.
+func isMarker(name string) bool { return strings.HasPrefix(name, "saved-") }
 
 // storedFixture is a backend that appends each message to the content of room 2.
 type storedFixture struct {
@@ -57,6 +61,7 @@ func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 	r, firstCommit := f.room.Load(), make(chan error, 1)
 	r.worker.post(event{kind: evTask, do: func() { firstCommit <- r.stored.Save() }})
 	testenv.Check(t, testenv.Receive(t, firstCommit, "the first commit has not ended"))
+	synctest.Wait() // for the room's marker, which is written in the background
 	return f
 }
 

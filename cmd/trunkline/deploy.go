@@ -91,7 +91,7 @@ type restoreCommand struct {
 	deployFileFlag
 	setupFlags
 	SwitchStore bool   `help:"Whether to restore into the default database although the hosts use a DATABASE_URL."`
-	Backup      string `arg:"" optional:"" help:"Backup file on this computer, or the name of one on the first host. Without it, the command lists those."`
+	Backup      string `arg:"" optional:"" placeholder:"FILE" help:"Backup file on this computer, or the name of one on the first host. Without it, the command lists those."`
 }
 
 func (*restoreCommand) Help() string {

@@ -9,7 +9,7 @@ var pauseMutants = []mutant{
 	{"all nodes count a message's crashes", "edge/owner/by_acks.go", "x.deps.Remote.AnnounceInFlight(c.process.App, c.Backend, report)", "", "edge", "StopsThreeAtMost"},
 	{"a closed session's messages stay in flight", "edge/owner/hosted_session.go", "h.tunnel.byAcks.noteDeparture(s.inFlight())", "", "edge", "StopsThreeAtMost"},
 	{"the owner node isolates the messages of all nodes", "edge/owner/message.go", "s.toBackend.Offer(seq) != delivery.Isolate", "s.toBackend.Offer(seq) != delivery.None", "edge", "StopsThreeAtMost"},
-	{"a draining backend is no replacement", "edge/owner/silence.go", " || c.Draining", "", "edge", "CannotRunThem"},
+	{"a draining backend is no replacement", "edge/owner/silence.go", " || !c.IsUsable()", "", "edge", "CannotRunThem"},
 	{"a replacement has the required version", "edge/owner/silence.go", "c.Version != version", "false", "edge", "RequireItsVersion"},
 	{"rooms that end with their backend have no replacement", "edge/owner/silence.go", "r.deps.RoomsEnd(b.App)", "false", "edge", "WouldEndWithIt"},
 	{"a late replacement restarts the grace", "edge/owner/silence.go", "if waited {", "if false {", "edge", "PauseTogether"},

@@ -66,7 +66,7 @@ var scenarioMutants = mutantsOfScenarios([]scenarioMutant{
 		[]string{"F30"},
 	},
 	{
-		"a drain can be canceled", "placement/command_backend.go", "backend.Draining = d.Draining", "backend.Draining = true",
+		"a drain can be canceled", "placement/command_backend.go", "role := RoleOpen", "role := RoleDrained",
 		[]string{"F23_Backends"},
 	},
 	{

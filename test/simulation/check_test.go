@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/placement"
@@ -128,7 +129,7 @@ func (w *world) checkCommitted(r *hostedRoom, content []byte, opened wire.Epoch)
 // checkRecord checks a new file in the bucket. A file below the newest one has no effect, because no opener reads it.
 func (w *world) checkRecord(room wire.RoomID, f file) {
 	newest := &w.rooms[room].newest
-	if f.name < newest.name {
+	if f.name < newest.name || strings.HasPrefix(f.name, "saved-") { // a marker is no record
 		return
 	}
 	epochOf := func(f file) wire.Epoch { return wire.Epoch(binary.BigEndian.Uint64(f.data[5:])) }

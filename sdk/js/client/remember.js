@@ -11,9 +11,9 @@ import { decodeText } from "./runtime.js";
  */
 
 /**
- * A token, and when it arrived by this machine's clock, which may differ from the node's. `former` has the last rejected tokens, which a
+ * A token, and when it arrived by this machine's clock, which may differ from the node's. `tokens` has the last rejected tokens, which a
  * cluster accepts again once it is restored from a snapshot.
- * @typedef {{ token: string, at: number, former?: string[] }} Saved
+ * @typedef {{ token: string, at: number, tokens?: string[] }} Saved
  */
 
 /** The logins that could not be written to the browser's storage, by storage and key. @type {Record<string, Saved | undefined>} */
@@ -45,7 +45,7 @@ function claimsOf(token) {
  */
 export const userOf = (token) => claimsOf(token).sub ?? claimsOf(token).id ?? "";
 
-/** Returns an object that reads and writes an app's login in the browser. @param {string} app @param {Guest["remember"]} remember */
+/** Returns an object that reads and writes an app's login in the browser. @param {string} app @param {Guest["remember"]} [remember] */
 function slotOf(app, remember) {
   const storage = remember === "tab" ? "sessionStorage" : "localStorage", key = "trunkline login " + String(app).toLowerCase();
   const name = storage + key;
@@ -83,11 +83,6 @@ function inTurn(task) {
   return lastChange = lastChange.catch(() => {}).then(() => globalThis.navigator?.locks?.request("trunkline login", once)).then(once, once);
 }
 
-/** @param {{ code?: string, status: number }} error @returns {undefined} */
-function unlessTemporary(error) {
-  if (!error.code || error.status >= 429) throw error;
-}
-
 /** @param {App & Guest} options @returns {Promise<string>} */
 const newUser = async ({ nickname, remember, ...app }) =>
   (await post(app, nickname ? "login/nickname" : "login/anonymous", 5000,
@@ -103,35 +98,34 @@ const newUser = async ({ nickname, remember, ...app }) =>
  */
 export const remembered = (options, old, rejected) => inTurn(async () => {
   const { nickname } = options, slot = slotOf(options.app, options.remember), saved = slot.read();
-  const renew = async (/** @type {string} */ Authorization) => (await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization })).token;
-  let token, former = saved?.former;
+  let token;
   if (saved) {
     const { iat, exp, name, renewable } = claimsOf(saved.token);
     const used = Math.abs(Date.now() - saved.at) / 1000 / (exp - iat), isOld = saved.token === old;
     if (confirmed[slot.name] && used < 0.5 && !isOld && (!nickname || nickname === name)) return saved.token;
 
-    try {
-      token = await renew(saved.token);
-    } catch (error) {
-      const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
-      // An older node has no route for renewal, and its tokens are not renewable. Such a login lasts as long as its token.
-      const oldNode = code === "not_found" || code === "not_renewable" && !renewable, passing = !code || status >= 429;
-      if ((oldNode || passing) && used < 1 && !(isOld && rejected)) return saved.token;
-      if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
-
-      const earlier = Array.isArray(former) ? former : [];
-      for (const one of earlier) token ??= await renew(one).catch(unlessTemporary);
-      former = [saved.token, ...earlier].slice(0, 3);
+    const tokens = [saved.token, ...saved.tokens ?? []];
+    for (const candidate of tokens) {
+      try {
+        token ??= (await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization: candidate })).token;
+      } catch (error) {
+        const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
+        // An older node has no route for renewal, and its tokens are not renewable. Such a login lasts as long as its token.
+        const oldNode = code === "not_found" || code === "not_renewable" && !renewable;
+        if ((oldNode || !code || status >= 429) && used < 1 && !(isOld && rejected)) return saved.token;
+        if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
+        saved.tokens = tokens.slice(0, 3);
+      }
     }
   }
 
   if (!token) {
     token = await newUser(options);
-    const other = slot.read(); // without a lock, another tab may have been faster
-    if (other && other.token !== saved?.token) return other.token;
+    const other = slot.read()?.token; // without a lock, another tab may have been faster
+    if (other && other !== saved?.token) return other;
   }
 
-  slot.write({ token, at: Date.now(), former });
+  slot.write({ ...saved, token, at: Date.now() });
   confirmed[slot.name] = true;
   return token;
 });
@@ -153,6 +147,6 @@ export async function login(options) {
  * @returns {Promise<void>}
  */
 export const logout = ({ app }) => inTurn(async () => {
-  slotOf(app, true).write();
+  slotOf(app).write();
   slotOf(app, "tab").write();
 });

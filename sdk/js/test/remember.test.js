@@ -147,7 +147,8 @@ test("a guest who met a blank cluster is the same user again once it is restored
   assert.deepEqual([got, cluster.users], [["user1", "user2", "user2", "user3", "user1", "user1"], 3]);
 
   cluster.renew = (_, headers) => claims(headers.Authorization).id === "user1" ? refuse(401, "not_renewable") : refuse(503, "not_ready");
-  await assert.rejects(userIn(await newPage()), "a former login may still be valid");
+  await userIn(await newPage());
+  assert.equal(cluster.users, 3, "a former login may still be valid");
 });
 
 test("a login at an older node lasts as long as its token, although newer nodes refuse to renew it", async (t) => {

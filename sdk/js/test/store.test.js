@@ -212,6 +212,7 @@ test("a busy room with a slow store does not fall behind", async (t) => {
   await new Promise((done) => {
     const send = () => receive({ type: DATA, seq: ++sent, payload: Buffer.from("a") });
     const create = (...args) => { // three messages arrive during each commit
+      if (args[1].startsWith("saved-")) return bucket.create(...args); // the marker is no commit, and is written next to one
       mostWaiting = Math.max(mostWaiting, sent - handled);
       for (let i = 0; i < 3 && handled && sent < 200; i++) {
         send();

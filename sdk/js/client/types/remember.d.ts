@@ -12,7 +12,7 @@ export type Guest = {
 export type Saved = {
     token: string;
     at: number;
-    former?: string[];
+    tokens?: string[];
 };
 /**
  * Returns the user ID in a token from `login` or from your own server, or "" if the token is malformed. It needs no connection and does
