@@ -161,7 +161,7 @@ func TestARolloutWatchesNewRoomsAndEachFunction(t *testing.T) {
 		g.attach(release{Name: "new", Fault: "survived"})
 		report, err := g.rollOut(g.t.Context(), func(cfg *rollout.Config) {
 			cfg.Watch = time.Minute
-			onProgress("moving the remaining", func() {
+			onProgress("watching new rooms", func() {
 				harness.Go(g.t, func(ctx context.Context) {
 					for g.nodes[0].Backends(g.app)["new"].Rooms == 0 && ctx.Err() == nil {
 						chans.Sleep(ctx, 50*time.Millisecond) // a goroutine cannot use WaitFor
