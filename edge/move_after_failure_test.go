@@ -64,7 +64,7 @@ func expectConnected(t *testing.T, p *player) {
 	}
 }
 
-// Rule 38.3: A room that fails everywhere does not circle, and is never taken from a backend that may still run it.
+// Rule 38.3: A room that fails everywhere pauses between its rounds of backends, and is never taken from a backend that may still run it.
 func TestRoomThatFailsToLoadTriesEachBackendOnce(t *testing.T) {
 	withTargets(t, func(t *testing.T, m *moveFixture) {
 		ann, post := m.join(plainJoin, "ann"), m.post("bob")

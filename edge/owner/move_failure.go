@@ -16,7 +16,7 @@ import (
 )
 
 // This file moves a room that has failed on its backend. The fault may be the backend's or the room's, and only a try on another backend
-// can tell. Each backend gets one try, so a room that fails everywhere stops moving.
+// can tell. Each backend gets one try in each round, and rounds are at least staleTriesAfter apart.
 //
 // Every such move is a failureMove. The causes differ in who reports them, and in their targetFinder:
 //   - The backend cannot load or commit the room, or its handlers keep failing. The room goes to a healthy backend.

@@ -149,7 +149,7 @@ func (f *fleet) serving() []admin.Backend {
 	return open
 }
 
-// witnesses returns the old backends that can tell whether a room was already failing before the rollout. Beside serving ones, it omits
+// witnesses returns the old backends that can tell whether a room was already failing before the rollout. Unless they are serving, it omits
 // those that are on standby, or drained and empty, which may be left over from a failed release.
 func (f *fleet) witnesses() []admin.Backend {
 	serving := f.serving()

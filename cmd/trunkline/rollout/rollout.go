@@ -3,7 +3,7 @@
 //
 // The side that is not serving is on standby: first the new backends, and after the switch the old ones. A standby backend gets only the
 // rooms that the rollout gives it, and those that no other backend can serve. So at whichever step a rollout fails, is killed or is
-// superseded, the cluster's own rules keep every room available that some backend can serve.
+// superseded, the cluster's own rules send a room that fails to load to a backend that can load it. A deliberate refusal is final.
 //
 //	rollout.go   the steps, in order
 //	fleet.go     which backends are old and new, whether rooms can move between them, and where each room goes
