@@ -98,8 +98,6 @@ func removalKeepsTheQuorum(
 		if delay > 0 {
 			cfg.Profile = placement.MultiRegion
 		}
-		busy := func() { time.Sleep(time.Millisecond) } // lets the removal begin before the new leader contacts its followers
-		cfg.Log = slog.New(messageHook{cfg.Log.Handler(), "raft: entering leader state", busy})
 	}
 	for _, region := range []string{"eu", "us", "ap"} {
 		c.Add("n-"+region, region).Start().WaitJoined()
@@ -172,16 +170,17 @@ func leaderIsRemovedByCommand(t *testing.T, nodes int, remove func(n *cluster.No
 	create(t, other)
 }
 
-// messageHook is a log handler that runs a callback when a given message is logged.
-type messageHook struct {
+// cancelOnMessage is a log handler that cancels a context when a given message is logged. It must not wait for fake time: raft logs under
+// a mutex, and a second goroutine that waits for that mutex stops the clock.
+type cancelOnMessage struct {
 	slog.Handler
-	line string
-	do   func()
+	message string
+	cancel  context.CancelFunc
 }
 
-func (h messageHook) Handle(ctx context.Context, r slog.Record) error {
-	if r.Message == h.line {
-		h.do()
+func (h cancelOnMessage) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == h.message {
+		h.cancel()
 	}
 	return h.Handler.Handle(ctx, r)
 }
@@ -193,7 +192,7 @@ func TestLeaveSucceedsWithoutGossip(t *testing.T) {
 		defer cancel()
 		c := clustertest.NewCluster(t)
 		c.Configure = func(_ string, cfg *cluster.Config) {
-			cfg.Log = slog.New(messageHook{cfg.Log.Handler(), "this node has left the cluster", cancel})
+			cfg.Log = slog.New(cancelOnMessage{cfg.Log.Handler(), "this node has left the cluster", cancel})
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
 			c.Add(name, "eu").Start().WaitJoined()
@@ -215,7 +214,7 @@ func TestInterruptedRemovalLeavesNoOldTable(t *testing.T) {
 		defer cancel()
 		c := clustertest.NewCluster(t)
 		c.Configure = func(_ string, cfg *cluster.Config) {
-			cfg.Log = slog.New(messageHook{cfg.Log.Handler(), "a replica was removed", cancel})
+			cfg.Log = slog.New(cancelOnMessage{cfg.Log.Handler(), "a replica was removed", cancel})
 		}
 		for _, name := range []string{"n1", "n2", "n3"} {
 			c.Add(name, "eu").Start().WaitJoined()

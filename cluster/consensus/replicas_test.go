@@ -321,3 +321,26 @@ func TestLeaderTracksContactWithFollowers(t *testing.T) {
 		}
 	})
 }
+
+// A removal can begin just before its leader starts to replicate. If the leader took its election or that start for an acknowledgement, the
+// removal would count on a dead voter and lose the quorum.
+func TestNewLeaderHasNoAckFromADeadVoter(t *testing.T) {
+	runWithFakeClock(t, func(t *testing.T) {
+		g := newGroup(t, 3, nil)
+		g.waitConverged()
+		old, dead := g.waitLeader(), g.follower()
+		g.stopReplica(dead)
+		successor := g.ids[g.follower()]
+		before := time.Now()
+		time.Sleep(time.Millisecond) // the transfer itself may take no fake time
+		if err := old.TransferLeadership(t.Context(), successor); err != nil {
+			t.Fatal(err)
+		}
+
+		lead := g.waitLeader(old)
+		waitFor(t, "the live voter's acknowledgement", func() bool { return lead.AckedSince(old.cfg.ID, before) })
+		if lead.AckedSince(g.ids[dead], before) {
+			t.Error("the new leader has an acknowledgement from a voter that stopped before the election")
+		}
+	})
+}
