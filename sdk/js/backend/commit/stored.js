@@ -1,4 +1,4 @@
-import { checkMessage } from "../checks.js";
+import { checkMessage, holds } from "../checks.js";
 import { KeyedRequests } from "../requests/keyed.js";
 import { Outbox } from "../posts/outbox.js";
 import { nameOf } from "../room/name.js";
@@ -6,6 +6,7 @@ import { RoomWriter } from "./room-writer.js";
 import { SenderList } from "../posts/senders.js";
 import { CAUSES } from "../room/stalls.js";
 import { FencedError } from "../store/store.js";
+/** @import { Session } from "../api.js" */
 /** @import { Data } from "../checks.js" */
 /** @import { StoreMonitor } from "./monitor.js" */
 /** @import { Post } from "../posts/posts.js" */
@@ -78,6 +79,8 @@ export class StoredRoom {
   #restored = 0;
   /** The condition of `room.storeWhen`, until it has held once. @type {(() => boolean) | undefined} */
   #storeWhen;
+  /** @type {((session: Session, data: Buffer) => boolean) | undefined} */
+  #skipCommitWhen;
 
   /** @param {RoomState} room @param {Router} router @param {StoreMonitor} bucket */
   constructor(room, router, bucket) {
@@ -129,6 +132,11 @@ export class StoredRoom {
     return this.isDeferred;
   }
 
+  /** @param {(session: Session, data: Buffer) => boolean} condition */
+  skipCommitWhen(condition) {
+    this.#skipCommitWhen = condition;
+  }
+
   get hasUnsavedPosts() {
     return this.outbox.lastCounter > (this.committed.outbox?.lastCounter ?? 0);
   }
@@ -168,16 +176,20 @@ export class StoredRoom {
     if (this.#keysAt > this.#latest.change) this.#latest = this.#started; // `keyed` has keys that the checkpoint's content lacks
   }
 
-  /** Records a message for the next commit, and reports whether its handler should run. @param {SessionState} session @param {number} [seq] */
-  recordMessage(session, seq) {
+  /**
+   * Records a message for the next commit, and reports whether its handler should run.
+   * @param {SessionState} session @param {Buffer} data @param {number} [seq]
+   */
+  recordMessage(session, data, seq) {
+    if (seq && seq <= (this.#handled.get(session.key) ?? 0)) return false;
+    const needsCommit = !holds(this.#skipCommitWhen, session.api, data);
     if (!seq) {
-      this.changed();
+      if (needsCommit) this.changed();
       return true;
     }
-    if (seq <= (this.#handled.get(session.key) ?? 0)) return false;
     this.#handled.delete(session.key);
     this.#handled.set(session.key, seq);
-    this.requireWrite();
+    if (needsCommit) this.requireWrite();
     const failed = this.hasFailed(session, seq);
     this.checkpointDue ||= failed; // otherwise further exceptions could push the message out of the list, and repeat forever
     return !failed;

@@ -355,7 +355,8 @@ export class RoomState {
     this.requests.end(); // the node repeats each request that is still open at the release
     for (const session of this.sessions.byKey.values()) session.channels.forEach((channel) => channel.acknowledge());
     if (this.deletion && !this.stored?.abandoned) this.reminder.reportDeletion();
-    if (this.stored?.settled && !this.#moving) this.reminder.rest(); // otherwise the reminder stays due, and loads the room again
+    const mayRest = !this.#moving && (this.deletion || !this.expiry.isKept);
+    if (this.stored?.settled && mayRest) this.reminder.rest(); // otherwise the reminder stays due, and loads the room again
     this.reminder.stop();
     this.posts.stop();
     this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });

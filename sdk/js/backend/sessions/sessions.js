@@ -253,7 +253,7 @@ export class RoomSessions {
     if (announcing) await announcing; // each await makes promises, which slow a room with many messages
     if (!this.#isCurrent(channel) || !session.joined) return;
 
-    const shouldRun = stored ? stored.recordMessage(session, seq) : !seq || seq > session.lastHandled;
+    const shouldRun = stored ? stored.recordMessage(session, message, seq) : !seq || seq > session.lastHandled;
     const isNew = shouldRun && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
     fairShare.charge(payerOf(session), this.#room);

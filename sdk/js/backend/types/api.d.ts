@@ -74,6 +74,18 @@ export declare class Room<RoomData = any, SessionData = any> {
      */
     storeWhen(condition: () => boolean): boolean;
     /**
+     * Exempts messages that change nothing, such as cursor positions, from commits. If `condition` returns true for a message, the `message`
+     * handler runs as usual, but the room is not saved for it. A crash may therefore lose or repeat the message.
+     * @param {(session: Session<SessionData>, data: Buffer) => boolean} condition runs before each `message` handler. An exception counts as false
+     */
+    skipCommitWhen(condition: (session: Session<SessionData>, data: Buffer) => boolean): void;
+    /**
+     * Keeps an empty room loaded while `condition` returns true, for work that runs outside its handlers. If the room also has an alarm, and
+     * leaves this backend meanwhile, the next backend loads it without waiting for the alarm's time.
+     * @param {() => boolean} condition is polled about once a second after the room has become idle. An exception counts as false
+     */
+    keepLoadedWhile(condition: () => boolean): void;
+    /**
      * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
      * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
      *

@@ -2,6 +2,7 @@ import { KeyedRequests } from "../requests/keyed.js";
 import { Outbox } from "../posts/outbox.js";
 import { RoomWriter } from "./room-writer.js";
 import { SenderList } from "../posts/senders.js";
+import type { Session } from "../api.js";
 import type { StoreMonitor } from "./monitor.js";
 import type { Post } from "../posts/posts.js";
 import type { Alarm } from "../store/record.js";
@@ -53,6 +54,8 @@ export declare class StoredRoom {
     get isDeferred(): boolean;
     /** @param {() => boolean} condition */
     storeWhen(condition: () => boolean): boolean;
+    /** @param {(session: Session, data: Buffer) => boolean} condition */
+    skipCommitWhen(condition: (session: Session, data: Buffer) => boolean): void;
     get hasUnsavedPosts(): boolean;
     /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
     get settled(): boolean;
@@ -66,8 +69,11 @@ export declare class StoredRoom {
     requireWrite(): void;
     /** Drops the changes since the last checkpoint. */
     abandon(): void;
-    /** Records a message for the next commit, and reports whether its handler should run. @param {SessionState} session @param {number} [seq] */
-    recordMessage(session: SessionState, seq?: number): boolean;
+    /**
+     * Records a message for the next commit, and reports whether its handler should run.
+     * @param {SessionState} session @param {Buffer} data @param {number} [seq]
+     */
+    recordMessage(session: SessionState, data: Buffer, seq?: number): boolean;
     /** Reports whether a message has made its handler throw on an earlier backend. @param {{ key: string }} session @param {number} seq */
     hasFailed(session: {
         key: string;
