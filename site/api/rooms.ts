@@ -1,17 +1,24 @@
 /**
  * The package `@trunkline/rooms` has [typed rooms](https://github.com/trunkline-edge/trunkline/blob/main/docs/build/typed-rooms.md). Import
- * `connect`, `watchRoom`, `locate`, `isRefusal` and `CallError` from `@trunkline/rooms/client`, `useRoom` from `@trunkline/rooms/react`, and
- * `startGame` from `@trunkline/rooms/testing`.
+ * `connect`, `watchRoom`, `locate`, `isRefusal` and `CallError` from `@trunkline/rooms/client`, `useRoom` from `@trunkline/rooms/react`,
+ * `connectServer` and `AlreadyAppliedError` from `@trunkline/rooms/server`, and `startGame` from `@trunkline/rooms/testing`.
  * @module
  */
 
-export { Refusal, Room, call, copy, event, handlersOf, refuse, serve } from "../../sdk/js/rooms/types/server/rooms.js";
+export { Refusal, Room, call, caller, copy, event, handlersOf, isDryRun, kick, refuse, serve, task } from "../../sdk/js/rooms/types/server/rooms.js";
 export { CallError, connect, isRefusal, locate, watchRoom } from "../../sdk/js/rooms/types/page/client.js";
 export { useRoom } from "../../sdk/js/rooms/types/page/react.js";
+export { AlreadyAppliedError, connectServer } from "../../sdk/js/rooms/types/server/client.js";
 export { TestGame, startGame } from "../../sdk/js/rooms/types/server/testing.js";
 
+export type { CallOptions, RateLimit } from "../../sdk/js/rooms/types/server/call.js";
+export type { ServerOptions } from "../../sdk/js/rooms/types/server/client.js";
+export type { Task, TaskContext, TaskDefinition, TaskFailure } from "../../sdk/js/rooms/types/server/task.js";
+export type { TaskInfo } from "../../sdk/js/rooms/types/server/task-runner.js";
 export type { Rooms, TypedOptions } from "../../sdk/js/rooms/types/server/handlers.js";
 export type { ErrorContext } from "../../sdk/js/rooms/types/server/reporter.js";
 export type { RoomEvent } from "../../sdk/js/rooms/types/server/room.js";
 export type { GameOptions } from "../../sdk/js/rooms/types/page/client.js";
-export type { Definition, FailedPost, Game, Handle, RoomStore, Snapshot, Status, UsedRoom, View } from "../../sdk/js/rooms/types/shared/types.js";
+export type {
+  Definition, FailedPost, Game, Handle, RoomStore, ServerCallOptions, ServerClient, Snapshot, Status, UsedRoom, View,
+} from "../../sdk/js/rooms/types/shared/types.js";

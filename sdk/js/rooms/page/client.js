@@ -1,13 +1,13 @@
 // @trunkline/rooms/client calls typed rooms from a browser or from Node. It imports nothing of a game's backend but types.
 
 import { connect as connectSession, login, userOf } from "@trunkline/client";
-import { CallError, Refusal } from "../shared/errors.js";
-import { MAX_CALL, WINDOW } from "../shared/protocol.js";
+import { CallError, Refusal, isRefusal } from "../shared/errors.js";
+import { DEFAULT_APP, MAX_CALL, WINDOW } from "../shared/protocol.js";
 import { gameOf } from "./game.js";
 /** @import { App, RoomOptions } from "@trunkline/client" */
 /** @import { Link } from "./link.js" */
 
-export { CallError, Refusal };
+export { CallError, Refusal, isRefusal };
 export { watchRoom } from "./store.js";
 
 /** @template Rooms @typedef {import("../shared/types.js").Game<Rooms>} Game */
@@ -24,8 +24,6 @@ export { watchRoom } from "./store.js";
  * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number }} GameOptions
  */
 
-/** The app of `trunkline dev`, whose ID a starter's deployment uses too. */
-const DEFAULT_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736";
 const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
 
 /**
@@ -102,15 +100,4 @@ function forwardEvents(session, link, name) {
     const isExpected = !why || why.code === 1000 || link.snapshot.error instanceof Refusal;
     if (!isExpected) console.warn(`Room ${name}: ${status}. ${why.reason}`);
   });
-}
-
-/**
- * Reports whether an error is a `Refusal`. The optional `call` only narrows the type of `error.code` to that call's codes.
- * @template {string} [Code=string]
- * @param {unknown} error
- * @param {{ readonly codes?: Code }} [call]
- * @returns {error is Refusal<Code>}
- */
-export function isRefusal(error, call) { // eslint-disable-line no-unused-vars
-  return error instanceof Refusal;
 }

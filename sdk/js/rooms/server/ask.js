@@ -3,8 +3,8 @@
 
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Refusal } from "../shared/errors.js";
+import { inspect, isInspection } from "./inspector.js";
 import { decodeUse } from "./posts.js";
-/** @import { Caller } from "@trunkline/backend" */
 /** @import { Outcome } from "../shared/protocol.js" */
 /** @import { Host } from "./host.js" */
 /** @import { Moment, Run } from "./run.js" */
@@ -20,7 +20,7 @@ export async function askRoom(host, target, question, run) {
   if (target === host.room.name) throw new Error("a room cannot ask itself; call the method directly");
   const response = await host.room.fetch(target, `/?${new URLSearchParams({ ask: question })}`, {
     headers: run.depth ? { [DEPTH_HEADER]: String(run.depth) } : undefined,
-    whileWaiting: (request, caller) => answerWhileBlocked(host, request, caller),
+    whileWaiting: run.access === "work" ? undefined : (request) => answerWhileBlocked(host, request), // work blocks nothing
   });
   if (!response.ok && response.status !== STATUS_OF_REFUSAL) {
     throw new Error(`ask ${JSON.stringify(target)}: status ${response.status}: ${await response.text()}`);
@@ -31,9 +31,8 @@ export async function askRoom(host, target, question, run) {
   return value;
 }
 
-/** @param {Host} host @param {Request} request @param {Caller} caller @param {Moment} [moment] the current one by default */
-export async function answer(host, request, caller, moment) {
-  if (!caller.server) return new Response("only the app's rooms and servers can ask a typed room", { status: 403 });
+/** @param {Host} host @param {Request} request from a server @param {Moment} [moment] the current one by default */
+export async function answer(host, request, moment) {
   const use = request.method === "GET" && decodeUse(new URL(request.url).searchParams.get("ask") ?? "");
   if (!use) return new Response('ask a typed room with GET and ?ask=["method", argument, ...]', { status: 400 });
 
@@ -44,13 +43,14 @@ export async function answer(host, request, caller, moment) {
 
 /**
  * Answers from the last committed state, because the room that asks may be the one that this room is waiting for.
- * @param {Host} host @param {Request} request @param {Caller} caller
+ * @param {Host} host @param {Request} request a GET from a server
  */
-async function answerWhileBlocked(host, request, caller) {
+async function answerWhileBlocked(host, request) {
+  if (isInspection(request)) return inspect(host, request);
   if (depthOf(request) >= MAX_DEPTH) return new Response("the asked methods keep asking each other", { status: 508 });
   if (host.publisher.committed.phase === "missing") await awaitCreate(host);
   try {
-    return await answer(host, request, caller, host.publisher.committed);
+    return await answer(host, request, host.publisher.committed);
   } catch (error) {
     host.report(error);
     return new Response("the asked method threw; see the backend's log", { status: 500 });

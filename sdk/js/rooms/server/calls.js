@@ -6,14 +6,38 @@ import { checkJSON } from "../shared/json.js";
 import { MAX_CALL, REFUSED } from "../shared/protocol.js";
 import { mayNameBuiltin } from "./builtins.js";
 import { isFirstLife, resumeFirstLife } from "./first-life.js";
+import { Replies } from "./replies.js";
 import { FunctionError } from "./reporter.js";
-import { callerOf } from "./run.js";
+import { callerOf, currentRun } from "./run.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { Session } from "@trunkline/backend" */
-/** @import { Outcome, Up } from "../shared/protocol.js" */
+/** @import { Outcome, Reply, Up } from "../shared/protocol.js" */
 /** @import { Host } from "./host.js" */
+/** @import { Run } from "./run.js" */
 
 const PAGE = /^[\w-]{1,40}$/;
+
+/** The message that was decoded last, because the SDK asks `needsNoCommit` just before it passes the message. */
+let last = /** @type {{ data: Buffer, message: Up, hasSafeInput: boolean } | undefined} */ (undefined);
+/** The replies to unsaved calls, which a page misses while it waits for a sync. @type {WeakMap<Session, Replies>} */
+const unsavedReplies = new WeakMap();
+
+/** Reports whether a message is an unsaved call, or only confirms the replies to such calls. @param {Host} host @param {Session} session @param {Buffer} data */
+export function needsNoCommit(host, session, data) {
+  const { page, n, settled, call } = read(data).message;
+  return n === undefined ? !host.record.replies.hasSettled(session.user, page, settled) : isUnsaved(host, call);
+}
+
+/** No call has the name "", with which the test kit waits for a page's view. @param {Host} host @param {string | undefined} name */
+const isUnsaved = (host, name) => name === "" || Boolean(host.instance.calls.get(name)?.isUnsaved);
+
+/** @param {Buffer} data */
+function read(data) {
+  if (last?.data === data) return last;
+  const text = data.length <= MAX_CALL ? data.toString() : "";
+  last = { data, message: decode(text), hasSafeInput: !mayNameBuiltin(text) };
+  return last;
+}
 
 /**
  * Drops the replies that a page's message confirms. It then answers a sync with the view and the stored replies, or runs a call and stores
@@ -22,8 +46,9 @@ const PAGE = /^[\w-]{1,40}$/;
  * @param {Host} host @param {Session} session @param {Buffer} data
  */
 export function receiveMessage(host, session, data) {
-  const { record } = host, text = data.length <= MAX_CALL ? data.toString() : "", message = decode(text), { life = record.life } = message;
-  if (life === record.life) return handleMessage(host, session, message, !mayNameBuiltin(text));
+  const { record } = host, { message, hasSafeInput } = read(data), { life = record.life } = message;
+  last = undefined;
+  if (life === record.life) return handleMessage(host, session, message, hasSafeInput);
   if (!isFirstLife(life) || !isFirstLife(record.life)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
   return handleResent(host, session, resumeFirstLife(session, message, data.length));
 }
@@ -37,21 +62,44 @@ async function handleResent(host, session, messages) {
 async function handleMessage(host, session, { page, n, settled, call, input }, hasSafeInput = false) {
   const { replies } = host.record, { user } = session;
   replies.confirm(user, page, settled);
+  unsavedReplies.get(session)?.confirm(user, page, settled);
   if (n === undefined) return;
-  if (call === undefined) return host.publish({ session, sync: n, replies: replies.of(user, page) });
+  if (call === undefined) {
+    return host.publish({ session, sync: n, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
+  }
 
   /** @type {Outcome} */
   let outcome = { failed: true };
+  /** @type {Run | undefined} */
+  let run;
   try {
-    outcome = await runCall(host, session, call, input, hasSafeInput);
+    outcome = await runCall(host, session, { name: call, input, hasSafeInput, onStart: () => run = currentRun() });
   } catch (error) {
     if (error instanceof FunctionError && error.timedOut) outcome.timedOut = true;
     throw error;
   } finally { // refusals and failures are stored too, because a second run could have another outcome
     const reply = { n, ...outcome };
-    replies.add(user, page, reply);
-    host.publish({ session, replies: [reply] });
+    if (isUnsaved(host, call)) {
+      replyUnsaved(host, session, page, reply, run);
+    } else {
+      replies.add(user, page, reply);
+      host.publish({ session, replies: [reply] });
+    }
   }
+}
+
+/**
+ * Publishes an unsaved call's reply and events. They wait for earlier changes to be committed only if they could reveal them.
+ * @param {Host} host @param {Session} session @param {string} page @param {Reply} reply @param {Run | undefined} run
+ */
+function replyUnsaved(host, session, page, reply, run) {
+  const kept = unsavedReplies.get(session) ?? new Replies([]);
+  unsavedReplies.set(session, kept);
+  kept.add(session.user, page, reply);
+
+  const notice = { session, replies: [reply], events: "value" in reply ? run?.events : undefined };
+  if (run ? !run.hasReadRoom : reply.refused === "rate-limited") host.publisher.notify(notice);
+  else host.publish(notice);
 }
 
 /** @param {string} text @returns {Up} */
@@ -66,17 +114,23 @@ function decode(text) {
 }
 
 /**
- * @param {Host} host @param {Session} session @param {string} name @param {unknown} input @param {boolean} hasSafeInput
+ * @param {Host} host @param {Session} session @param {{ name: string, input: unknown, hasSafeInput: boolean, onStart: () => void }} use
  * @returns {Promise<Outcome> | Outcome}
  */
-function runCall(host, session, name, input, hasSafeInput) {
-  const { instance, record } = host, call = instance.calls.get(name);
+function runCall(host, session, { name, input, hasSafeInput, onStart }) {
+  const { instance, record, presence, rateLimits } = host, call = instance.calls.get(name), kickCode = presence.kickCodeOf(session);
   if (!call) return { refused: "unknown-call" };
+  if (kickCode) return { refused: kickCode };
   // In an existing room, refuse the call of a user who is not online, because that user has not passed `join`.
   if (record.phase === "present" && !record.online.includes(session.user)) return { refused: name === "create" ? "exists" : "not-found" };
+  const wait = call.rateLimit ? rateLimits.take(call.rateLimit, session.user) : 0;
+  if (wait) return { refused: "rate-limited", detail: `too many calls; try again in ${Math.ceil(wait / 1000)} s` };
 
-  const action = () => call.schema ? withValid(call.schema, input, (value) => call.run(value)) : call.run(undefined);
-  return host.runIfPresent({ name, action, caller: callerOf(session), returns: true, hasSafeInput });
+  const action = () => {
+    onStart();
+    return call.schema ? withValid(call.schema, input, (value) => call.run(value)) : call.run(undefined);
+  };
+  return host.runIfPresent({ name, action, caller: callerOf(session), access: call.isUnsaved ? "unsaved" : "write", returns: true, hasSafeInput });
 }
 
 /**

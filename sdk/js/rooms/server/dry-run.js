@@ -54,18 +54,13 @@ export class DryRun {
   #view(user) {
     const host = this.#host;
     let readName = false;
-    const caller = {
-      ...callerFor(user),
-      get name() {
-        readName = true;
-        return user;
-      },
-    };
+    const caller = Object.defineProperty(callerFor(host, user), "name", { get: () => (readName = true, user) });
+    host.hasReadSessions = false;
     const { threw, error } = this.#tryView(host.moment, caller);
     if (!threw) return;
 
     const names = readName ? textsIn(host.record.state) : [];
-    if (names.every((name) => this.#tryView(host.moment, { ...callerFor(user), name }).threw)) host.report(error);
+    if (names.every((name) => this.#tryView(host.moment, callerFor(host, user, name)).threw) && !host.hasReadSessions) host.report(error);
   }
 
   /** @param {Moment} moment @param {Caller} caller */
@@ -104,7 +99,7 @@ export class DryRun {
    */
   async #join() {
     const host = this.#host, { record, instance } = host, user = record.online.at(-1);
-    const again = user === undefined ? undefined : await this.#tryJoin(record.online, callerFor(user));
+    const again = user === undefined ? undefined : await this.#tryJoin(record.online, callerFor(host, user));
     if (user !== undefined && !again?.threw) return void (again?.joined && this.#view(user));
     if (again && !instance.object.leave) return host.report(again.error);
 
@@ -128,8 +123,16 @@ export class DryRun {
   }
 }
 
-/** A room does not save display names, so the ID stands in. @param {string} user @returns {Caller} */
-const callerFor = (user) => ({ user, name: user, region: "" });
+/** A room saves neither display names nor claims, so the ID stands in for the name. @param {Host} host @param {string} user @returns {Caller} */
+const callerFor = (host, user, name = user) => ({
+  user,
+  name,
+  region: "",
+  get claims() {
+    host.hasReadSessions = true;
+    return undefined;
+  },
+});
 
 /** Returns some of the keys and strings in a state. @param {object} state */
 function textsIn(state) {
@@ -148,7 +151,7 @@ function textsIn(state) {
  */
 function watchStranger(others, seen) {
   const onRead = () => seen.readUser ||= Boolean(currentRun()); // the Host reads them too
-  return { online: watch(Object.freeze([...new Set([...others, STRANGER])]), onRead), caller: watch(callerFor(STRANGER), onRead) };
+  return { online: watch(Object.freeze([...new Set([...others, STRANGER])]), onRead), caller: watch({ user: STRANGER, name: STRANGER, region: "" }, onRead) };
 }
 
 /** @template T @param {T} value @param {() => unknown} onRead @returns {T} */

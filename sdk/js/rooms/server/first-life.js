@@ -17,11 +17,15 @@ const resent = new WeakMap();
 /** @param {unknown} life */
 export const isFirstLife = (life) => typeof life === "string" && life.startsWith(PREFIX);
 
-/** Keeps a missing room out of the store until it is created. Call it during the load. @param {Host} host */
+/**
+ * Keeps a missing room out of the store until it is created, and reports whether the room may succeed a deleted one. Call it during the load.
+ * @param {Host} host
+ */
 export function storeOnceCreated({ room, record }) {
-  if (record.phase !== "missing") return;
-  const isDeferred = room.storeWhen(() => record.phase !== "missing");
-  if (isDeferred) record.life = PREFIX + record.life;
+  if (room.saved) return false;
+  const isFirst = room.storeWhen(() => record.phase !== "missing");
+  if (isFirst && record.phase === "missing") record.life = PREFIX + record.life;
+  return !isFirst;
 }
 
 /**

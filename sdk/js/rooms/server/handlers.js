@@ -1,26 +1,24 @@
 import { CloseError } from "@trunkline/backend";
 import { REFUSED, nameOf } from "../shared/protocol.js";
-import { Alarm } from "./alarm.js";
 import { answer } from "./ask.js";
 import { recordBuiltins } from "./builtins.js";
-import { receiveMessage } from "./calls.js";
+import { needsNoCommit, receiveMessage } from "./calls.js";
 import { DryRun, checkDryRunOption } from "./dry-run.js";
 import { Host, isCopy } from "./host.js";
+import { inspect, isInspection } from "./inspector.js";
 import { Kind } from "./kind.js";
 import { receiveFailure, receivePost } from "./posts.js";
-import { Presence } from "./presence.js";
+import { RecentErrors } from "./recent-errors.js";
 import { Reporter } from "./reporter.js";
 import { whileLoading } from "./run.js";
-/** @import { Handlers, Options, Room } from "@trunkline/backend" */
+import { isServerCall, receiveServerCall } from "./server-calls.js";
+/** @import { Caller, Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
 /** @import { Settings } from "./host.js" */
 /** @import { ErrorContext } from "./reporter.js" */
 
 /** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
-/**
- * The `room.data` of a typed room: the objects that run its functions, track its users and fire its alarm.
- * @typedef {{ host: Host, presence: Presence, alarm: Alarm }} Loaded
- */
+/** The `room.data` of a typed room. @typedef {{ host: Host }} Loaded */
 
 /**
  * The options that typed rooms add to those of @trunkline/backend.
@@ -29,6 +27,7 @@ import { whileLoading } from "./run.js";
  * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker
  * @property {readonly ("join" | "tick")[]} [dryRun] the functions that a rollout also runs on its copy of a room, besides the constructor,
  *   `migrate` and `view`. List those that have no outside effects, or that skip them if `isDryRun()` is true
+ * @property {boolean} [inspect] lets operators and holders of the app's secret read and edit rooms with `trunkline rooms` and the console
  */
 
 /** The longest delay of a timer. */
@@ -43,7 +42,9 @@ const REJOIN_WAIT_MS = 10_000;
  *   and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity, log = console, functionTimeout, onError, dryRun = [] } = {}) {
+export function handlersOf(rooms, options = {}) {
+  const { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity, log = console, functionTimeout, onError, dryRun = [], inspect = false } = options;
+  if (typeof inspect !== "boolean") throw new TypeError('invalid inspect: pass true or false, such as process.env.INSPECT === "1"');
   if (functionTimeout !== undefined && !(typeof functionTimeout === "number" && functionTimeout >= 1 && functionTimeout <= MAX_TIMEOUT_MS)) {
     throw new RangeError(`invalid functionTimeout ${functionTimeout}: use 1 to ${MAX_TIMEOUT_MS} milliseconds, or omit it for no limit`);
   }
@@ -61,9 +62,15 @@ export function handlersOf(rooms, { rejoinWait = REJOIN_WAIT_MS, releaseAfter = 
   }
 
   recordBuiltins();
-  const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], reporter: new Reporter(log, onError) };
+  const reporter = new Reporter(log, onError, inspect ? new RecentErrors() : undefined);
+  const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], inspect, reporter };
   const typed = [...names].map(([Class, name]) => [name, handlersOfKind(new Kind(name, Class, names), settings)]);
   return { kinds: { ...rooms, ...Object.fromEntries(typed) } };
+}
+
+/** Returns the options that are left for @trunkline/backend. @template {TypedOptions} Given @param {Given} options @returns {Omit<Given, keyof TypedOptions>} */
+export function withoutTypedOptions({ functionTimeout, onError, dryRun, inspect, ...others }) { // eslint-disable-line no-unused-vars
+  return others;
 }
 
 /** @param {Kind} kind @param {Settings} settings @returns {Handlers<Loaded>} */
@@ -75,21 +82,21 @@ function handlersOfKind(kind, settings) {
     load: (room) => whileLoading(isCopy(room), () => load(kind, room, settings)),
     dryRun: ({ data }) => new DryRun(data.host).run(settings.dryRun.includes("join")),
     save: ({ data }) => data.host.record.encode(),
-    join: ({ data }, session) => data.presence.join(session),
-    leave: ({ data }, session) => data.presence.leave(session),
-    reconnect: ({ data }, session) => data.presence.noteActivity(session),
+    join: ({ data }, session) => data.host.presence.join(session),
+    leave: ({ data }, session) => data.host.presence.leave(session),
+    reconnect: ({ data }, session) => data.host.presence.noteActivity(session),
     message({ data }, session, message) {
-      data.presence.noteActivity(session);
+      data.host.presence.noteActivity(session);
       const handled = receiveMessage(data.host, session, message);
-      return kind.needsCreate ? handled.then(() => data.presence.admitWaiting()) : handled;
+      return kind.needsCreate ? handled.then(() => data.host.presence.admitWaiting()) : handled;
     },
     async post({ data }, post, { from }) {
       await receivePost(data.host, post, from);
-      if (kind.needsCreate) await data.presence.admitWaiting();
+      if (kind.needsCreate) await data.host.presence.admitWaiting();
     },
     ...kind.hasPostFailed && { postFailed: ({ data }, failure) => receiveFailure(data.host, failure) },
-    request: ({ data }, request, caller) => answer(data.host, request, caller),
-    alarm: ({ data }, { retries }) => data.alarm.fire(retries),
+    request: ({ data }, request, caller) => respond(data.host, request, caller),
+    alarm: ({ data }, { retries }) => data.host.alarm.fire(retries),
     // An exception has changed nothing, so the room continues. If `postFailed` has thrown, it reloads, so that the SDK calls that again.
     error(room, error, { handler, session, function: name = kind.name }) {
       settings.reporter.notify(error, { room: room.name, function: name, user: session?.user });
@@ -98,16 +105,26 @@ function handlersOfKind(kind, settings) {
   };
 }
 
+/** @param {Host} host @param {Request} request @param {Caller} caller */
+async function respond(host, request, caller) {
+  if (!caller.server) return new Response("only the app's rooms and servers can ask a typed room", { status: 403 });
+  if (isInspection(request)) return inspect(host, request);
+  return isServerCall(request) ? receiveServerCall(host, request) : answer(host, request);
+}
+
 /** @param {Kind} kind @param {Room<Loaded>} room @param {Settings} settings */
 function load(kind, room, settings) {
   const id = room.name.slice(kind.name.length + 1);
   if (room.name !== nameOf(kind.name, id)) throw new CloseError(REFUSED, "not-found"); // "lobby:" would be a second "lobby"
 
   const host = new Host(kind, room, id, settings), { record, instance } = host;
-  room.data = { host, presence: new Presence(host, settings.rejoinWait), alarm: new Alarm(host) };
+  room.data = { host };
+  room.skipCommitWhen((session, data) => needsNoCommit(host, session, data));
+  host.tasks.resume();
   if (!kind.tickEvery) return;
 
-  const tick = (/** @type {number} */ elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed) });
+  /** @param {number} elapsed */
+  const tick = (elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true });
   if (!host.isCopy) room.every(kind.tickEvery, tick);
   else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => tick(elapsed)));
 }

@@ -1,13 +1,18 @@
 import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../shared/errors.js";
 import { checkJSON, copyJSON } from "../shared/json.js";
+import { Alarm } from "./alarm.js";
 import { askRoom } from "./ask.js";
 import { BuiltinWatch } from "./builtins.js";
 import { storeOnceCreated } from "./first-life.js";
+import { Presence } from "./presence.js";
 import { Publisher } from "./publisher.js";
+import { RateLimits } from "./rate-limits.js";
 import { RoomRecord } from "./record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
 import { Run, callerOf } from "./run.js";
+import { checkInputs } from "./task.js";
+import { TaskRunner } from "./task-runner.js";
 import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
 /** @import { Room } from "@trunkline/backend" */
 /** @import { Outcome } from "../shared/protocol.js" */
@@ -22,16 +27,15 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {readonly string[]} [online] replaces the room's list if the function succeeds
  * @property {boolean} [returns] whether the caller gets the result
  * @property {boolean} [hasSafeInput] whether the input is known to name no built-in, which allows a cheaper check
+ * @property {boolean} [lacksCaller] whether nobody could receive a refusal. One that is thrown, as by `ask`, then counts as an exception
  * @property {Moment} [moment] what a read-only function sees instead of the current room
  */
-/** A function to run. `create` and the names in WITHOUT_CALLER have rules of their own. @typedef {Invocation & Action} Step */
-/** @typedef {{ rejoinWait: number, functionTimeout?: number, dryRun: readonly ("join" | "tick")[], reporter: Reporter }} Settings */
+/** A function to run. `create` has rules of its own. @typedef {Invocation & Action} Step */
+/** @typedef {{ rejoinWait: number, functionTimeout?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
 
-/** The size limit of a call's result as JSON, in bytes, because results are saved. The answer to an `ask` is not saved, and is exempt. */
+/** The size limit of a call's result as JSON, in bytes, because results are kept for retries. The answer to an `ask` is exempt. */
 const MAX_RESULT = 32 << 10;
 const MAX_DETAIL = 1000;
-/** The functions without a caller who could receive a refusal. In them, a refusal that an `ask` throws counts as an exception. */
-const WITHOUT_CALLER = ["leave", "alarm", "tick", "postFailed"];
 /** How long a deleted room waits for its pages to fetch their last replies and leave. Its alarm then removes it from the store. */
 const LAST_REPLIES_MS = 10_000;
 
@@ -40,26 +44,30 @@ export const isCopy = (room) => room.epoch === 0n;
 
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export class Host {
-  /** Set when a function uses `this.sessions`. A dry run resets and reads it, because a copy has no sessions. */
+  /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
   hasReadSessions = false;
-  #surroundings;
+  rateLimits = new RateLimits();
   #timeout;
   #hasReportedLateUse = false;
 
   /**
-   * Creates a room's object, its RoomRecord from the saved content, and its Publisher. It throws if the room cannot be loaded.
+   * Creates a room's object and its parts from the saved content. It throws if the room cannot be loaded.
    * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings
    */
-  constructor(kind, room, id, { functionTimeout, reporter }) {
+  constructor(kind, room, id, settings) {
+    const { functionTimeout, reporter } = settings;
     this.kind = kind;
     this.room = room;
+    this.settings = settings;
+    /** Whether the room was stored or has run a function, unlike one that was only loaded for a misspelled name. */
+    this.isUsed = Boolean(room.saved);
     this.isCopy = isCopy(room);
     this.#timeout = functionTimeout;
     /** @type {Surroundings} */
-    this.#surroundings = {
+    this.surroundings = {
       isCopy: this.isCopy,
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
-      nameOfEvent: (event) => this.instance.eventNames.get(event) ?? "",
+      nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
       sessions: () => {
         this.hasReadSessions = true;
         return room.sessions;
@@ -70,9 +78,16 @@ export class Host {
     };
 
     /** @type {Instance} */
-    this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.#surroundings));
+    this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.surroundings));
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
-    storeOnceCreated(this);
+    /** When the room was loaded, if it may have replaced a deleted room then. */
+    this.replacedAt = storeOnceCreated(this) ? performance.now() : -Infinity;
+    /** @type {Alarm} */
+    this.alarm = new Alarm(this);
+    /** @type {Presence} */
+    this.presence = new Presence(this, settings.rejoinWait);
+    /** @type {TaskRunner} */
+    this.tasks = new TaskRunner(this);
     this.publisher = new Publisher(room, this.moment, { version: kind.version, life: this.record.life }, {
       viewerOf: (moment) => (session, before) => this.#viewOf(moment, callerOf(session), before),
       watch: (showAll) => this.#watchViews(showAll),
@@ -81,20 +96,22 @@ export class Host {
 
   /** @returns {Moment} */
   get moment() {
-    const { state, online, phase } = this.record;
-    return { state, online, phase, alarmAt: phase === "deleted" ? null : this.room.alarm }; // the alarm of a deleted room is not the game's
+    const { state, online, tasks, phase } = this.record;
+    return { state, online, tasks, phase, alarmAt: this.alarm.time };
   }
 
   /**
    * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
-   * and both leave the room unchanged. In the functions of WITHOUT_CALLER, a thrown refusal counts as an exception.
+   * and both leave the room unchanged.
    * @param {Step} step
    * @returns {Promise<Outcome>}
    */
   async run(step) {
     const { kind, instance, room } = this;
     const name = step.name in instance.object ? `${kind.name}.${step.name}` : kind.name; // an unknown name may be a client's text
-    return room.track(name, () => this.#execute(step), (outcome) => "refused" in outcome);
+    const outcome = await room.track(name, () => this.#execute(step), (outcome) => "refused" in outcome);
+    if (this.presence.hasKicks) await this.presence.finishKicks();
+    return outcome;
   }
 
   /**
@@ -138,9 +155,9 @@ export class Host {
    * @param {Step} step @returns {Outcome | Promise<Outcome>}
    */
   #execute(step) {
-    const { name, action, moment = this.moment, online = moment.online, access } = step;
-    const run = new Run(this.#surroundings, online === moment.online ? moment : { ...moment, online }, step);
-    if (access === "read") run.builtins.arm(); // its state has no guard
+    const { name, action, moment = this.moment, online = moment.online, access = "write" } = step;
+    const run = new Run(this.surroundings, online === moment.online ? moment : { ...moment, online }, step);
+    if (access !== "write") run.builtins.arm(); // its state has no guard
 
     let result;
     try {
@@ -160,7 +177,7 @@ export class Host {
 
   /** @param {Step} step @param {Run} run @param {{ result: unknown } | { error: unknown }} end @returns {Outcome} */
   #finish(step, run, end) {
-    const { name, returns, access } = step;
+    const { returns, lacksCaller } = step;
     try {
       run.checkWrites(Boolean(step.hasSafeInput) && "result" in end); // an exception may come from damage that a quick check missed
       if ("error" in end) throw end.error;
@@ -169,10 +186,11 @@ export class Host {
       if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
 
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
-      if (access !== "read") this.#apply(run, value);
+      if (run.access !== "read") checkResult(value);
+      if (run.access === "write") this.#apply(run);
       return { value };
     } catch (error) {
-      if (error instanceof Refusal && !WITHOUT_CALLER.includes(name)) return outcomeOf(error);
+      if (error instanceof Refusal && !lacksCaller) return outcomeOf(error);
       throw new FunctionError(this.kind.name, step, run.explain(error));
     } finally {
       run.end();
@@ -207,36 +225,36 @@ export class Host {
   }
 
   /**
-   * Applies a run's alarm, posts, state, online users and deletion to the room, and publishes any change with the run's events. If a check
-   * fails, for example because the result exceeds 32 KiB or the state is no JSON, it throws and has changed nothing.
-   * @param {Run} run @param {unknown} result
+   * Applies a run's effects to the room, and publishes any change with the run's events. If a check fails, for example because the state
+   * is not JSON, it throws and has changed nothing.
+   * @param {Run} run
    */
-  #apply(run, result) {
+  #apply(run) {
     const { room, record } = this, before = this.moment, state = run.finishState();
-    if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
-      throw new RangeError("the result exceeds the limit of 32 KiB; show large data in the view");
-    }
-
-    const movesAlarm = run.alarmAt !== before.alarmAt;
+    const movesAlarm = run.alarmAt !== before.alarmAt, changesTasks = run.tasks !== before.tasks || run.isDeleting;
     if (movesAlarm && run.alarmAt !== null && !this.instance.object.alarm) throw new Error("alarmAt is set, but the class has no function alarm; add it");
+    if (changesTasks) checkInputs(run.tasks);
     room.checkPosts(run.posts);
-    if (run.isDeleting) room.setAlarm(Date.now() + (run.online.length ? LAST_REPLIES_MS : 0));
-    else if (movesAlarm) room.setAlarm(run.alarmAt);
+    if (run.isDeleting) this.alarm.set(Date.now() + (run.online.length ? LAST_REPLIES_MS : 0), []);
+    else if (movesAlarm || changesTasks) this.alarm.set(run.alarmAt, run.tasks);
 
     for (const { target, data, region } of run.posts) room.post(target, data, { region });
     record.state = state;
     record.online = run.online;
     record.phase = run.isDeleting ? "deleted" : run.name === "create" ? "present" : before.phase;
+    this.isUsed = true;
 
     const showsChange = state !== before.state || run.online !== before.online || movesAlarm || record.phase !== before.phase;
     if (showsChange || run.events.length || run.posts.length) this.publish({ events: run.events });
+    if (changesTasks) this.tasks.advance();
+    for (const { user, code } of run.kicks) this.presence.kick(user, code);
   }
 
   /** @param {Moment} moment @param {Caller} viewer @param {unknown} before the viewer's previous view */
   #viewOf(moment, viewer, before) {
     /** @type {Invocation} */
     const invocation = { name: "view", caller: viewer, access: "read" };
-    const run = new Run(this.#surroundings, moment, invocation);
+    const run = new Run(this.surroundings, moment, invocation);
     try {
       const view = run.enter(() => checkJSON(this.instance.object.view?.(), "view", before)) ?? null;
       return { view, isPersonal: run.hasReadCaller };
@@ -258,9 +276,16 @@ export class Host {
       this.report(error, error.source.function);
       this.#hasReportedLateUse = true;
     }
-    const run = new Run(this.#surroundings, this.moment, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
+    const run = new Run(this.surroundings, this.moment, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
     run.end();
     return run;
+  }
+}
+
+/** @param {unknown} result */
+function checkResult(result) {
+  if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
+    throw new RangeError("the result exceeds the limit of 32 KiB; show large data in the view");
   }
 }
 

@@ -1,8 +1,12 @@
 import { nameOf } from "../shared/protocol.js";
-import { Call, Room, RoomEvent, construct } from "./room.js";
+import { Call } from "./call.js";
+import { checkCount } from "./options.js";
+import { Room, RoomEvent, construct } from "./room.js";
 import { adopt, runOf } from "./run.js";
+import { Task, definitionOf } from "./task.js";
 /** @import { Definition, RoomClass } from "../shared/types.js" */
 /** @import { Surroundings } from "./run.js" */
+/** @import { CheckedDefinition } from "./task.js" */
 
 /** The methods of a room's class that only this package calls, and that pages and other rooms cannot reach. */
 const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick", "postFailed"];
@@ -53,14 +57,16 @@ export class Kind {
 }
 
 /**
- * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls and events
- * for pages, and finds the methods that other rooms may call.
+ * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls,
+ * events and tasks, and finds the methods that other rooms and servers may call.
  */
 export class Instance {
   /** @type {Map<unknown, Call<unknown, unknown>>} */
   calls = new Map();
-  /** @type {Map<object, string>} */
-  eventNames = new Map();
+  /** @type {Map<string, CheckedDefinition>} */
+  tasks = new Map();
+  /** The field name of each event and task. @type {Map<object, string>} */
+  memberNames = new Map();
 
   /** @param {Room & Definition} object @param {Surroundings} surroundings */
   constructor(object, surroundings) {
@@ -68,9 +74,11 @@ export class Instance {
     this.firstState = object.state ?? {};
     for (const [name, member] of Object.entries(object)) {
       if (member instanceof Call) this.calls.set(name, member);
-      if (member instanceof RoomEvent) this.eventNames.set(member, name);
+      const definition = definitionOf(member);
+      if (definition) this.tasks.set(name, definition);
+      if (definition || member instanceof RoomEvent) this.memberNames.set(member, name);
     }
-    for (const member of [object, ...this.eventNames.keys()]) adopt(member, surroundings);
+    for (const member of [object, ...this.memberNames.keys()]) adopt(member, surroundings);
 
     Object.defineProperty(object, "state", {
       get: () => runOf(object).state,
@@ -82,31 +90,39 @@ export class Instance {
   }
 
   /**
-   * Returns the named method, bound to the room's object, for other rooms. It throws for a hook, a member of Room or a missing method.
+   * Returns the named method, bound to the room's object, for other rooms and servers. It throws for a hook, a member of Room or a missing method.
    * @param {unknown} name @returns {(...args: unknown[]) => unknown}
    */
   method(name) {
-    const isReachable = typeof name === "string" && !(name in Room.prototype) && !HOOKS.includes(name);
-    const method = isReachable && Reflect.get(this.object, name);
-    if (typeof method !== "function") throw new TypeError(`the room has no method ${JSON.stringify(name)} for other rooms`);
+    const method = isReachable(name) && Reflect.get(this.object, name), hint = this.calls.has(name) ? ", only a call for pages" : "";
+    if (typeof method !== "function") throw new TypeError(`the room has no method ${JSON.stringify(name)} for other rooms${hint}`);
     return method.bind(this.object);
   }
+
+  /** Lists the names that `method` accepts, without running any getter. */
+  methodNames() {
+    const names = [];
+    for (let owner = this.object; owner !== Room.prototype; owner = Object.getPrototypeOf(owner)) {
+      const members = Object.entries(Object.getOwnPropertyDescriptors(owner));
+      names.push(...members.filter(([name, { value }]) => isReachable(name) && typeof value === "function").map(([name]) => name));
+    }
+    return [...new Set(names)].sort();
+  }
 }
+
+/** @param {unknown} name @returns {name is string} */
+const isReachable = (name) => typeof name === "string" && !(name in Room.prototype) && !HOOKS.includes(name);
 
 /** @param {string} name @param {string[]} names */
 const isTaken = (name, names) => names.includes(name) || name in Object.prototype;
 
-/** @param {string} name @param {unknown} value */
-function checkCount(name, value) {
-  if (typeof value === "number" && Number.isInteger(value) && value >= 1) return value;
-  throw new RangeError(`invalid ${name} ${value}: use a whole number from 1`);
-}
-
 /** @param {string} className @param {object} object */
 function checkMembers(className, object) {
   for (const [name, member] of Object.entries(object)) {
-    const hidesBase = name in Room.prototype;
-    if (hidesBase || member instanceof Call && (isTaken(name, TAKEN_BY_HANDLES) || HOOKS.includes(name))) {
+    if (name === "create" && member instanceof Call && member.isUnsaved) throw new TypeError(`${className}.create cannot be unsaved`);
+    const isTakenForCall = member instanceof Call && (isTaken(name, TAKEN_BY_HANDLES) || HOOKS.includes(name));
+    const isTakenForTask = member instanceof Task && (name === "create" || HOOKS.includes(name));
+    if (name in Room.prototype || isTakenForCall || isTakenForTask) {
       const advice = name === "alarmAt" ? "assign it in a function, such as join" : "rename it";
       throw new TypeError(`${className} cannot have its own ${name}, because that name has a meaning in all rooms; ${advice}`);
     }

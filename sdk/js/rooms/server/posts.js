@@ -1,8 +1,7 @@
 // Runs the method that a post to a typed room names, and the room's `postFailed` when one of its own posts fails.
 
 import { CloseError } from "@trunkline/backend";
-import { REFUSED, TRY_LATER } from "../shared/protocol.js";
-import { encodeUse } from "./run.js";
+import { REFUSED, TRY_LATER, encodeUse } from "../shared/protocol.js";
 /** @import { PostFailure } from "@trunkline/backend" */
 /** @import { FailedPost } from "../shared/types.js" */
 /** @import { Host } from "./host.js" */
@@ -40,7 +39,7 @@ export async function receivePost(host, data, from) {
   }
 
   const action = () => isOwnFailure ? object.postFailed?.(args[0]) : host.instance.method(method)(...args);
-  const { refused } = await host.runIfPresent({ name: method, action, caller: { from } }).catch((error) => {
+  const { refused } = await host.runIfPresent({ name: method, action, caller: { from }, lacksCaller: isOwnFailure }).catch((error) => {
     host.report(error);
     throw new CloseError(TRY_LATER, `${method} has thrown; see the log of the target's backend`);
   });
@@ -59,7 +58,7 @@ export async function receiveFailure(host, { target, data, reason, detail }) {
   if (host.record.phase === "deleted") return reportLost(host, retry);
 
   try {
-    await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed) });
+    await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed), lacksCaller: true });
   } catch (error) {
     host.report(error);
     host.room.post(host.room.name, retry); // if that throws too, the SDK reloads the room and tries again

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { CloseError } from "@trunkline/backend";
 import { REFUSED, TRY_LATER } from "../shared/protocol.js";
 import { isFirstLife } from "./first-life.js";
@@ -15,6 +16,10 @@ export class Presence {
   #waiting = new Map();
   /** The users who were online at the load and may still reconnect. */
   #absent;
+  /** The kicked users whose `leave` has yet to run. @type {string[]} */
+  #leaving = [];
+  /** The code with which each kicked session is about to be closed. @type {WeakMap<Session, string>} */
+  #kicked = new WeakMap();
 
   /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
   constructor(host, rejoinWait) {
@@ -31,6 +36,7 @@ export class Presence {
    */
   async join(session) {
     const { record, instance } = this.#host, { user } = session;
+    if (this.#kicked.has(session)) return;
     if (!user) throw new CloseError(REFUSED, "login-required");
     this.#absent.delete(user);
     if (record.online.includes(user)) return;
@@ -70,6 +76,34 @@ export class Presence {
     await this.#depart(session.user);
   }
 
+  /** Closes the sessions of a user whom a function has taken offline, after the commit. @param {string} user @param {string} code */
+  kick(user, code) {
+    const { room, publisher, isCopy } = this.#host, sessions = room.sessions.filter((session) => session.user === user);
+    if (isCopy) return;
+    this.#leaving.push(user);
+    for (const session of sessions) this.#kicked.set(session, code);
+    void room.committed().then(async (isStored) => {
+      await nextTurn(); // the Publisher learns of the same commit, which may have a reply for these sessions
+      if (!isStored) return;
+      publisher.flush();
+      for (const session of sessions) session.close(REFUSED, code);
+    });
+  }
+
+  /** @param {Session} session */
+  kickCodeOf(session) {
+    return this.#kicked.get(session);
+  }
+
+  get hasKicks() {
+    return this.#leaving.length > 0;
+  }
+
+  /** Runs the `leave` of each kicked user. Call it in the handler that has kicked them, so that one commit has both. */
+  async finishKicks() {
+    for (const user of this.#leaving.splice(0)) await this.#runLeave(user).catch((error) => this.#host.report(error));
+  }
+
   #dropAbsent() {
     for (const user of this.#absent) {
       void this.#host.room.do(() => this.#depart(user).finally(() => this.#absent.delete(user)));
@@ -82,15 +116,20 @@ export class Presence {
    * @param {string} user
    */
   async #depart(user) {
-    const host = this.#host, { record, room, instance } = host;
-    if (!record.online.includes(user) || room.sessions.some((session) => session.user === user)) return;
+    const { record, room } = this.#host;
+    if (!record.online.includes(user) || room.sessions.some((session) => session.user === user && !this.#kicked.has(session))) return;
 
     record.online = Object.freeze(record.online.filter((other) => other !== user));
-    record.replies.noteDeparture(user);
     if (record.phase === "deleted" && !record.online.length) return room.delete();
+    await this.#runLeave(user);
+  }
 
+  /** @param {string} user */
+  async #runLeave(user) {
+    const host = this.#host;
+    host.record.replies.noteDeparture(user);
     try {
-      await host.runIfPresent({ name: "leave", action: () => instance.object.leave?.(), caller: { user } });
+      await host.runIfPresent({ name: "leave", action: () => host.instance.object.leave?.(), caller: { user }, lacksCaller: true });
     } finally {
       host.publish();
     }

@@ -16,6 +16,7 @@ import { Views } from "./views.js";
  * @property {Reply[]} [replies]
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
  */
+/** Events and replies that reveal nothing uncommitted. @typedef {Pick<Change, "events" | "session" | "replies">} Notice */
 /**
  * What the Publisher remembers of a page that has sent a sync: its current view, and the answers that it has yet to get.
  * @typedef {object} Seat
@@ -32,6 +33,10 @@ import { Views } from "./views.js";
 
 /** The pause before a view that has thrown is tried again. */
 const RETRY_MS = 1000;
+/** Replies beyond this many bytes go into a further message, because a whole window of large results would exceed a message's limit. */
+const MAX_REPLIES = 256 << 10;
+/** This many replies are within MAX_REPLIES, or close enough, whatever their size. */
+const FEW_REPLIES = 8;
 
 /** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
 export class Publisher {
@@ -43,6 +48,10 @@ export class Publisher {
   #seats = new WeakMap();
   /** The changes that the next flush sends. @type {Change[]} */
   #due = [];
+  /** The newest moment that pages may see. */
+  #shown;
+  /** The notices that wait behind a session's newest uncommitted change. @type {WeakMap<Session, Notice[]>} */
+  #followers = new WeakMap();
   /** @type {NodeJS.Timeout | undefined} */
   #retry;
 
@@ -53,6 +62,7 @@ export class Publisher {
   constructor(room, loaded, identity, source, isOptimistic) {
     /** The room as of its last commit. */
     this.committed = loaded;
+    this.#shown = loaded;
     this.#room = room;
     this.#identity = identity;
     this.#source = source;
@@ -64,23 +74,43 @@ export class Publisher {
    * @param {Change} change
    */
   add(change) {
+    const { session } = change, followers = /** @type {Notice[]} */ ([]);
+    if (session) this.#followers.set(session, followers);
     if (this.#lead) this.#sendEarly(this.#lead.add(change));
     void this.#room.committed().then((isStored) => {
       if (!isStored) return this.#lead?.discard(change); // the room has left, and its pages will ask the next backend
       if (!this.#due.length) queueMicrotask(() => this.flush()); // after the other changes of the same commit
-      if (this.#lead) this.#due.push(...this.#lead.commit(change));
-      else this.#due.push(change);
+      this.#makeDue(this.#lead ? this.#lead.commit(change) : [change]);
+      this.#makeDue(followers);
+      if (session && this.#followers.get(session) === followers) this.#followers.delete(session);
       this.committed = change.moment;
     });
   }
 
-  /** Flushes in the next turn of the event loop, so that a burst of calls shares one round of views. @param {Change[]} changes */
-  #sendEarly(changes) {
-    if (changes.length && !this.#due.length) void nextTurn().then(() => this.flush());
-    this.#due.push(...changes);
+  /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
+  notify(notice) {
+    const { events, session, replies } = notice, followers = session && this.#followers.get(session);
+    if (!followers) return this.#sendEarly([notice]);
+    if (!this.#lead) return void followers.push(notice);
+    this.#sendEarly([{ events }]); // the earlier calls' events have left too
+    followers.push({ session, replies });
   }
 
-  /** Sends each page at most one message, with its replies, its events and its view's update for all changes that are due. */
+  /** Flushes in the next turn of the event loop, so that a burst of calls shares one round of views. @param {(Change | Notice)[]} changes */
+  #sendEarly(changes) {
+    if (changes.length && !this.#due.length) void nextTurn().then(() => this.flush());
+    this.#makeDue(changes);
+  }
+
+  /** @param {(Change | Notice)[]} changes */
+  #makeDue(changes) {
+    for (const change of changes) {
+      if ("moment" in change) this.#shown = change.moment;
+      this.#due.push("moment" in change ? change : { ...change, moment: this.#shown });
+    }
+  }
+
+  /** Sends each page its replies, its events and its view's update for all changes that are due. */
   flush() {
     const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
     if (!moment) return;
@@ -136,16 +166,27 @@ function holdSeat(session, seat) {
 }
 
 /**
- * Sends a page its pending replies, its view's changes and its events, and stores the new view in its seat. A throw changes no seat.
+ * Sends a page its pending replies, its view's changes and its events, and stores the new view in its seat. A throw loses nothing.
  * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} news the events, and `deleted`
  * @param {Views | undefined} views undefined for a user who has not joined
  */
 function showSeat(session, seat, moment, news, views) {
   const next = views && !isSame(moment, seat.moment) ? views.next(session, seat.view) : undefined;
-  send(session, { ...seat.owed, ...next?.update, ...news, ...seat.viewFailed && { viewFailed: false } });
-  seat.owed = {};
+  const { replies = [] } = seat.owed, later = replies.slice(countFitting(replies));
+  const first = later.length ? { replies: replies.slice(0, -later.length), deleted: undefined } : undefined;
+  send(session, { ...seat.owed, ...next?.update, ...news, ...seat.viewFailed && { viewFailed: false }, ...first });
+  seat.owed = first ? { replies: later } : {};
   seat.viewFailed = false;
   if (next) Object.assign(seat, { view: next.view, moment });
+  if (first) showSeat(session, seat, moment, { deleted: news.deleted }, undefined);
+}
+
+/** @param {Reply[]} replies */
+function countFitting(replies) {
+  if (replies.length <= FEW_REPLIES) return replies.length;
+  let size = 0;
+  const excess = replies.findIndex((reply) => (size += Buffer.byteLength(JSON.stringify(reply))) > MAX_REPLIES);
+  return excess < 0 ? replies.length : excess;
 }
 
 /** @param {Session} session @param {Down} message */

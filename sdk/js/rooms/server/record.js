@@ -3,11 +3,14 @@
 import { randomBytes } from "node:crypto";
 import { isRecord } from "../shared/json.js";
 import { seal } from "./draft.js";
+import { Receipts } from "./receipts.js";
 import { Replies } from "./replies.js";
 import { isolatedCopy } from "./run.js";
 /** @import { Definition } from "../shared/types.js" */
 /** @import { Instance, Kind } from "./kind.js" */
+/** @import { SavedReceipts } from "./receipts.js" */
 /** @import { SavedReplies } from "./replies.js" */
+/** @import { SavedTask } from "./task.js" */
 
 /**
  * A room whose class has `create` is "missing" until that succeeds, and any other room begins as "present". `this.delete()` makes it
@@ -27,6 +30,9 @@ import { isolatedCopy } from "./run.js";
  *   that was deleted
  * @property {readonly string[]} online
  * @property {SavedReplies} replies
+ * @property {readonly SavedTask[]} [tasks] since format 2
+ * @property {number | null} [alarmAt] the game's alarm, while tasks share the SDK's alarm with it
+ * @property {SavedReceipts} [serverCalls] since format 2
  */
 
 /** Runs a function of the game under its name. @typedef {<T>(name: string, action: () => T) => T} Attempt */
@@ -36,10 +42,11 @@ const ADVICE = {
   migrateBack: "deploy the later release, or add migrateBack(saved, version) to this one and deploy it again, which also works after a failed release",
 };
 
-const FORMAT = 1;
+/** A room has format 2 only while it has tasks or receipts, so that an older release can load it otherwise, and drops neither. */
+const PLAIN_FORMAT = 1, FORMAT = 2;
 const START = Buffer.from('{"typedRoom":');
 
-/** All that a typed room saves: its state, phase, online users, replies and random `life` ID. The SDK keeps its alarm and its posts. */
+/** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
 export class RoomRecord {
   #version;
   #fields;
@@ -56,7 +63,7 @@ export class RoomRecord {
 
     const life = randomBytes(6).toString("base64url");
     /** @type {Saved} */
-    const blank = { typedRoom: FORMAT, version: kind.version, life, phase: "missing", fields: this.#fields, online: [], replies: [] };
+    const blank = { typedRoom: PLAIN_FORMAT, version: kind.version, life, phase: "missing", fields: this.#fields, online: [], replies: [] };
     const saved = content ? decode(content, blank) : blank;
     if (saved.typedRoom > FORMAT) throw new Error("a later version of @trunkline/rooms has saved the room; deploy that version");
 
@@ -68,12 +75,19 @@ export class RoomRecord {
     /** @type {readonly string[]} */
     this.online = Object.freeze(saved.online);
     this.replies = new Replies(saved.replies);
+    this.tasks = saved.tasks ?? [];
+    this.alarmAt = saved.alarmAt ?? null;
+    this.receipts = new Receipts(saved.serverCalls);
   }
 
   encode() {
-    const { life, phase, online } = this, state = phase === "missing" ? undefined : this.state;
+    const { life, phase, online, tasks, alarmAt } = this, state = phase === "missing" ? undefined : this.state;
+    const serverCalls = this.receipts.save(), typedRoom = tasks.length || serverCalls ? FORMAT : PLAIN_FORMAT;
     /** @type {Saved} */
-    const saved = { typedRoom: FORMAT, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online) };
+    const saved = {
+      typedRoom, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online),
+      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls,
+    };
     return JSON.stringify(saved);
   }
 }

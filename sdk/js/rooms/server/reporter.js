@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { FunctionTimeout } from "./timeout.js";
 /** @import { Log } from "@trunkline/backend" */
+/** @import { RecentErrors } from "./recent-errors.js" */
 /** @import { Invocation } from "./run.js" */
 
 /**
@@ -10,6 +11,8 @@ import { FunctionTimeout } from "./timeout.js";
  * @property {string} function the kind and the function, such as "match.view"
  * @property {string | undefined} user the ID of the user who called, joined, left or viewed
  */
+
+const MAX_MESSAGE = 1000;
 
 /** An error that knows its function and user. */
 class SourcedError extends Error {
@@ -30,7 +33,7 @@ class SourcedError extends Error {
 export class LateUseError extends SourcedError {
   /** @param {string} kind @param {Invocation} [invocation] */
   constructor(kind, invocation) {
-    super(": code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer", kind, invocation);
+    super(": code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer, or a task for background work", kind, invocation);
   }
 }
 
@@ -47,15 +50,16 @@ export class FunctionError extends SourcedError {
   }
 }
 
-/** Tells the developer about mistakes in the game, through warnings in the log and the `onError` option. */
+/** Tells the developer about mistakes in the game, through warnings in the log, the `onError` option and the inspector. */
 export class Reporter {
   #log;
   #onError;
   /** @type {Set<string>} */
   #warned = new Set();
 
-  /** @param {Log} log @param {(error: unknown, context: ErrorContext) => unknown} [onError] */
-  constructor(log, onError) {
+  /** @param {Log} log @param {(error: unknown, context: ErrorContext) => unknown} [onError] @param {RecentErrors} [recent] */
+  constructor(log, onError, recent) {
+    this.recent = recent;
     this.#log = log;
     this.#onError = onError;
   }
@@ -73,11 +77,28 @@ export class Reporter {
    * @param {unknown} error @param {ErrorContext} context what is known unless the error names its function
    */
   notify(error, context) {
-    const onError = this.#onError;
-    if (!onError) return;
-    const call = async () => error instanceof SourcedError ? onError(error.cause ?? error, { ...context, ...error.source }) : onError(error, context);
+    const [cause, where] = error instanceof SourcedError ? [error.cause ?? error, { ...context, ...error.source }] : [error, context];
+    this.recent?.add(where, messageOf(cause));
+    const onError = this.#onError, call = async () => onError?.(cause, where);
     call().catch((failure) => this.warn("onError", "", `it threw ${inspect(failure)}`));
   }
+
+  /**
+   * Logs an exception that the game expects, so that it does not count against the room in the console or a rollout.
+   * @param {unknown} error @param {ErrorContext} context @param {string} consequence
+   */
+  tolerate(error, context, consequence) {
+    const frame = error instanceof Error ? /^ +(at .*)/m.exec(error.stack ?? "")?.[1] : undefined;
+    const what = `${messageOf(error)}${frame ? ` (${frame})` : ""}`;
+    this.#log.warn(printable(`trunkline: ${context.function} in room ${JSON.stringify(context.room)} failed, ${consequence}: ${what}`));
+    this.notify(error, context);
+  }
+}
+
+/** Describes any thrown value briefly. @param {unknown} error */
+export function messageOf(error) {
+  const message = error instanceof Error ? error.message : error;
+  return (typeof message === "string" ? message : inspect(message)).slice(0, MAX_MESSAGE);
 }
 
 /** A warning may quote keys that clients chose. @param {string} text */

@@ -1,8 +1,7 @@
-// The building blocks of a game's classes: Room, call, caller, event and refuse.
+// The building blocks of a game's classes: Room, event, refuse and copy.
 
 import { Refusal } from "../shared/errors.js";
-import { currentRun, isolatedCopy, noteRefusal, runOf } from "./run.js";
-/** @import { StandardSchemaV1 } from "@standard-schema/spec" */
+import { isolatedCopy, noteRefusal, runOf } from "./run.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
 
@@ -10,11 +9,6 @@ import { currentRun, isolatedCopy, noteRefusal, runOf } from "./run.js";
  * The options of `this.post`.
  * @typedef {object} PostOptions
  * @property {string} [region] the region in which the post opens its target. It has no effect if it is "", or the target is already placed
- */
-/**
- * The client that a function serves, as `caller` returns it.
- * @typedef {object} CallerInfo
- * @property {string} region the region of the node to which the client is connected, or "" if it is unknown
  */
 
 /** The format of a refusal's code. The code must fit into a close reason, which has at most 123 bytes. */
@@ -38,7 +32,7 @@ const anyMethods = (use) => new Proxy({}, {
 });
 
 /**
- * The base of a game's rooms. A room's functions run one at a time. The state, posts, events and alarm of one function take effect
+ * The base of a game's rooms. A room's functions run one at a time. The state, posts, events, tasks and alarm of one function take effect
  * together, and not at all if it throws or refuses.
  *
  * A class with `static optimistic = true` sends views and events without waiting for the commit, so a crash can take them back. Its calls
@@ -126,52 +120,6 @@ export class Room {
 }
 
 /**
- * What `call` returns: a function of a room that pages may call, with the schema of its input.
- * @template Input @template Result
- */
-export class Call {
-  /** @param {StandardSchemaV1<Input, any> | undefined} schema @param {(input: any) => Result} run */
-  constructor(schema, run) {
-    this.schema = schema;
-    this.run = run;
-  }
-}
-
-/**
- * Declares a function that pages may call. Its input has passed the schema, which may come from zod, valibot or any other library with
- * Standard Schema.
- * @template {StandardSchemaV1} Schema @template Result
- * @overload
- * @param {Schema} schema
- * @param {(input: StandardSchemaV1.InferOutput<Schema>) => Result} run
- * @returns {Call<StandardSchemaV1.InferInput<Schema>, Result>}
- */
-/**
- * Declares a function without input that pages may call.
- * @template Result
- * @overload
- * @param {() => Result} run
- * @returns {Call<undefined, Result>}
- */
-/** @param {any} schema @param {(input: any) => unknown} [run] */
-export function call(schema, run) {
-  if (run === undefined && typeof schema === "function" && !schema["~standard"] && !schema.length) return new Call(undefined, schema);
-  if (typeof run === "function" && typeof schema?.["~standard"]?.validate === "function") return new Call(schema, run);
-  throw new TypeError("invalid call: write call(schema, (input) => …) with a Standard Schema, or call(() => …) without input");
-}
-
-/**
- * Returns the client whose call, join or view is running, also after an `await`. Other functions, such as a post's method, `leave`, `alarm`
- * and `tick`, have no client, so their `region` is "". It throws outside a room's function.
- * @returns {CallerInfo}
- */
-export function caller() {
-  const run = currentRun();
-  if (!run) throw new Error("caller() works only in a room's function, such as a call or join");
-  return { region: run.caller.region ?? "" };
-}
-
-/**
  * An event that a room sends to its pages, and that is no part of the state. Only pages that are connected get it.
  * @template Data
  */
@@ -208,6 +156,11 @@ export function event() {
   return new RoomEvent();
 }
 
+/** @param {unknown} code */
+export function checkCode(code) {
+  if (typeof code !== "string" || !CODE.test(code)) throw new TypeError('the code of a refusal must be 1 to 100 characters of ASCII, such as "no-item"');
+}
+
 /**
  * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that does neither with
  * its refusal fails with an error.
@@ -216,7 +169,7 @@ export function event() {
  * @param {string} [detail] the message of a call's error
  */
 export function refuse(code, detail) {
-  if (typeof code !== "string" || !CODE.test(code)) throw new TypeError('the code of a refusal must be 1 to 100 characters of ASCII, such as "no-item"');
+  checkCode(code);
   noteRefusal(code);
   return new Refusal(code, detail);
 }

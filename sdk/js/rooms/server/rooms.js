@@ -4,15 +4,22 @@
 // changes. The Host applies them if the function succeeds, and its Publisher shows them to the pages.
 
 export { Refusal } from "../shared/errors.js";
+export { call } from "./call.js";
+export { caller, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
-export { Room, call, caller, copy, event, refuse } from "./room.js";
+export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./run.js";
 export { serve } from "./serve.js";
+export { task } from "./task.js";
 
 /** @typedef {import("../shared/types.js").Definition} Definition */
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
-/** @typedef {import("./room.js").CallerInfo} CallerInfo */
+/** @typedef {import("./call.js").CallOptions} CallOptions */
+/** @typedef {import("./caller.js").CallerInfo} CallerInfo */
+/** @template Input @typedef {import("./task.js").Task<Input>} Task */
+/** @typedef {import("./task.js").TaskContext} TaskContext */
+/** @typedef {import("./task.js").TaskFailure} TaskFailure */
 /** @typedef {import("./room.js").PostOptions} PostOptions */
 /** @typedef {import("./handlers.js").Rooms} Rooms */
 /** @typedef {import("./handlers.js").TypedOptions} TypedOptions */

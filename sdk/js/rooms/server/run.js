@@ -1,32 +1,36 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { checkJSON, copyJSON } from "../shared/json.js";
+import { encodeUse } from "../shared/protocol.js";
 import { BuiltinWatch } from "./builtins.js";
 import { Draft } from "./draft.js";
 import { originalOf } from "./loans.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../shared/protocol.js" */
 /** @import { RoomClass } from "../shared/types.js" */
+/** @import { Phase } from "./record.js" */
+/** @import { SavedTask } from "./task.js" */
 
 /**
- * An immutable snapshot of a room between two functions: its state, its online users, its alarm time and its phase.
- * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, phase: import("./record.js").Phase }} Moment
+ * An immutable snapshot of a room between two functions.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Moment
  */
-/** @typedef {{ user?: string, name?: string, region?: string, from?: string }} Caller */
+/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
+/** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
 /**
  * @typedef {object} Invocation
  * @property {string} name the function's name
  * @property {Caller} [caller]
- * @property {"read" | "write"} [access]
+ * @property {Access} [access]
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
 
 /**
- * What a function can reach besides the room's Moment: the names of rooms and events, the sessions, `ask`, and a run for late code.
+ * What a function can reach besides the room's Moment: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
  * @typedef {object} Surroundings
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {(Class: RoomClass, id: string) => string} nameOf
- * @property {(event: object) => string} nameOfEvent
+ * @property {(member: object) => string} nameOfMember
  * @property {() => Session[]} sessions
  * @property {(target: string, question: string, run: Run) => Promise<unknown>} ask
  * @property {(name: string, topic: string, text: string) => void} warn
@@ -35,6 +39,12 @@ import { originalOf } from "./loans.js";
 
 /** Matches the engines' errors for a write to a frozen object. */
 const FROZEN = /read.?only|not extensible|delete property|deleteProperty/;
+/** Completes the error of a function that exceeds its access. */
+export const PLACES = {
+  read: "a view or an asked method",
+  unsaved: "an unsaved call",
+  work: "a task's work; return a result, and apply it in done",
+};
 
 /**
  * Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run. A constructor and a
@@ -62,11 +72,11 @@ export function isDryRun() {
   return storedRun()?.surroundings.isCopy ?? runs.getStore() === true;
 }
 
-/** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
+/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
 
 /**
- * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it reports the first such
+ * Returns the current Run of the room to which an object, event or task belongs. Outside that room's running function, it reports the first such
  * use as an error, and returns a Run without effect. It throws for the object of a room that is not loaded.
  * @param {object} member
  */
@@ -84,7 +94,7 @@ export function currentRun() {
 }
 
 /** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
-export const callerOf = ({ user, name, info }) => ({ user, name, region: info.region });
+export const callerOf = ({ user, name, info }) => ({ user, name, region: info.region, claims: info.data });
 
 /** @param {string} code */
 export function noteRefusal(code) {
@@ -101,18 +111,14 @@ export function isolatedCopy(value, name) {
   return value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name), (_, part) => typeof part === "object" ? contentOf(part) : part));
 }
 
-/** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
-export function encodeUse(method, args) {
-  const given = args.slice(0, args.findLastIndex((arg) => arg !== undefined) + 1);
-  return JSON.stringify([method, ...checkJSON(given, `the arguments of ${method}`)]);
-}
-
-/** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
+/** One run of one function of a room. It collects the function's effects, such as the new state, posts and tasks, and applies none of them. */
 export class Run {
   hasAwaited = false;
   hasEnded = false;
   hasTimedOut = false;
   hasReadCaller = false;
+  /** Whether the function has read the state, the online users or the alarm. */
+  hasReadRoom = false;
   isDeleting = false;
   /** The code of the last call of `refuse`. @type {string | undefined} */
   refusedWith;
@@ -120,23 +126,27 @@ export class Run {
   posts = [];
   /** @type {Emitted[]} */
   events = [];
+  /** @type {{ user: string, code: string }[]} */
+  kicks = [];
   builtins = new BuiltinWatch();
   #caller;
   #before;
-  #mayWrite;
+  #online;
+  #alarmAt;
   /** @type {Draft | undefined} */
   #draft;
 
   /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
-  constructor(surroundings, { state, online, alarmAt }, { name, caller = {}, access = "write", depth = 0 }) {
+  constructor(surroundings, { state, online, alarmAt, tasks }, { name, caller = {}, access = "write", depth = 0 }) {
     this.name = name;
     this.depth = depth;
     this.surroundings = surroundings;
     this.#caller = caller;
-    this.online = online;
-    this.alarmAt = alarmAt;
+    this.access = access;
+    this.tasks = tasks;
+    this.#online = online;
+    this.#alarmAt = alarmAt;
     this.#before = state;
-    this.#mayWrite = access === "write";
   }
 
   /** Calls a function with this run as the current one. @template T @param {() => T} action */
@@ -149,7 +159,17 @@ export class Run {
     return this.#caller;
   }
 
-  /** The sessions of the online users. It throws in a method that `ask` runs, and in a view, which is not updated when sessions change. */
+  get online() {
+    this.hasReadRoom = true;
+    return this.#online;
+  }
+
+  get alarmAt() {
+    this.hasReadRoom = true;
+    return this.#alarmAt;
+  }
+
+  /** The sessions of the online users. Only functions that may write get them, because a view is not updated when sessions change. */
   get sessions() {
     this.#requireWrite("use this.sessions");
     const online = new Set(this.online);
@@ -157,7 +177,8 @@ export class Run {
   }
 
   get state() {
-    return this.#mayWrite ? this.#openDraft().state : this.#before;
+    this.hasReadRoom = true;
+    return this.access === "write" ? this.#openDraft().state : this.#before;
   }
 
   set state(state) {
@@ -169,7 +190,7 @@ export class Run {
   setAlarm(time) {
     this.#requireWrite("set the alarm");
     if (time !== null && typeof time !== "number") throw new TypeError("alarmAt must be Unix milliseconds, such as Date.now() + 30_000, or null");
-    this.alarmAt = time;
+    this.#alarmAt = time;
   }
 
   /** @param {string} target @param {string} data @param {string} [region] */
@@ -190,9 +211,23 @@ export class Run {
 
   /** @param {object} event @param {unknown} data @param {string | undefined} user */
   emit(event, data, user) {
-    this.#requireWrite("send an event");
-    const name = this.surroundings.nameOfEvent(event);
+    if (this.access === "read") this.#requireWrite("send an event");
+    const name = this.surroundings.nameOfMember(event);
     this.events.push({ message: data === undefined ? [name] : [name, copyJSON(data, name)], user });
+  }
+
+  /** @param {readonly SavedTask[]} tasks */
+  setTasks(tasks) {
+    this.#requireWrite("start or cancel a task");
+    this.tasks = tasks;
+  }
+
+  /** @param {string} user @param {string} code */
+  kick(user, code) {
+    this.#requireWrite("kick a user");
+    if (!this.#online.includes(user)) return;
+    this.#online = Object.freeze(this.#online.filter((other) => other !== user));
+    this.kicks.push({ user, code });
   }
 
   delete() {
@@ -213,6 +248,9 @@ export class Run {
   /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
   explain(error) {
     if (!(error instanceof TypeError) || !FROZEN.test(error.message)) return error;
+    if (this.access === "unsaved" || this.access === "work") {
+      return new TypeError(`${error.message}; cannot change the state in ${PLACES[this.access]}`, { cause: error });
+    }
     const paths = this.#draft?.findFrozen().join(" or ");
     return paths ? new TypeError(`${error.message}; ${paths} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
   }
@@ -252,6 +290,6 @@ export class Run {
 
   /** @param {string} action */
   #requireWrite(action) {
-    if (!this.#mayWrite) throw new Error(`cannot ${action} in a view or an asked method`);
+    if (this.access !== "write") throw new Error(`cannot ${action} in ${PLACES[this.access]}`);
   }
 }

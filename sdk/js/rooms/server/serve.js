@@ -1,11 +1,12 @@
 import { mkdirSync } from "node:fs";
 import { directoryBucket, serve as serveHandlers } from "@trunkline/backend";
-import { handlersOf } from "./handlers.js";
+import { accessOf, variable } from "./environment.js";
+import { handlersOf, withoutTypedOptions } from "./handlers.js";
 /** @import { Backend, Options } from "@trunkline/backend" */
 /** @import { TypedOptions, Rooms } from "./handlers.js" */
 
-/** The address and secret of `trunkline dev`, and the folder in which its backends keep their rooms. */
-const DEV_NODE = "localhost:7147", DEV_SECRET = "dev-secret", DEV_STORE = ".trunkline/rooms";
+/** The address of `trunkline dev`, and the folder in which its backends keep their rooms. */
+const DEV_NODE = "localhost:7147", DEV_STORE = ".trunkline/rooms";
 /** Matches a loopback address with a port. A tunnel to such a node needs no TLS. */
 const LOCAL_PORT = /^\s*(localhost|127(\.\d+){3}|\[::1\]):\d+\s*$/i;
 const RELEASE_AFTER_MS = 30_000;
@@ -18,18 +19,15 @@ const RELEASE_AFTER_MS = 30_000;
  * @returns {Backend}
  */
 export function serve(rooms, options = {}) {
-  const { functionTimeout, onError, dryRun, ...others } = options, completed = complete(others);
-  const backend = serveHandlers(completed, handlersOf(rooms, { ...completed, functionTimeout, onError, dryRun }));
+  const completed = complete(withoutTypedOptions(options));
+  const backend = serveHandlers(completed, handlersOf(rooms, { ...options, ...completed }));
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
   return backend;
 }
 
 /** @param {Partial<Options>} options @returns {Options} */
 function complete(options) {
-  const given = options.nodes ?? variable("NODE_URL")?.split(",").filter((node) => node.trim()), nodes = given ?? DEV_NODE;
-  const secret = options.secret ?? variable("APP_SECRET") ?? (given ? undefined : DEV_SECRET);
-  if (!secret) throw new TypeError("missing secret: set APP_SECRET to the secret of your app");
-
+  const { nodes: given, secret } = accessOf(options), nodes = given ?? DEV_NODE;
   return {
     releaseAfter: Math.max(RELEASE_AFTER_MS, 2 * (options.rejoinWait ?? 0)),
     name: variable("BACKEND_NAME"),
@@ -40,9 +38,6 @@ function complete(options) {
     store: options.store ?? openDirectory(!given),
   };
 }
-
-/** @param {string} name */
-const variable = (name) => process.env[name]?.trim() || undefined;
 
 /**
  * Returns the bucket in STORE_DIR. Without that variable, it creates and uses .trunkline/rooms in development, and otherwise throws,

@@ -1,16 +1,21 @@
 // @trunkline/rooms/testing runs typed rooms in the test kit of @trunkline/backend, with the calls that a page has.
 
+import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError } from "@trunkline/backend";
 import { startApp } from "@trunkline/backend/testing";
-import { gameOf } from "../page/game.js";
+import { gameOf, withAnyName } from "../page/game.js";
 import { TRY_LATER, nameOf } from "../shared/protocol.js";
-import { handlersOf } from "./handlers.js";
+import { connectServer } from "./client.js";
+import { handlersOf, withoutTypedOptions } from "./handlers.js";
 import { describePost } from "./posts.js";
+import { TestTasks } from "./testing-tasks.js";
 /** @import { Handlers } from "@trunkline/backend" */
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
 /** @import { Connection, Link } from "../page/link.js" */
-/** @import { Game, RoomClass } from "../shared/types.js" */
+/** @import { Game, RoomClass, ServerClient } from "../shared/types.js" */
+/** @import { Host } from "./host.js" */
+/** @import { TaskInfo } from "./task-runner.js" */
 /** @import { Loaded, TypedOptions, Rooms } from "./handlers.js" */
 
 /** The default timeout of a step. It exceeds the time for which a page waits in a missing room. */
@@ -30,8 +35,7 @@ const FAILED = 1011;
  */
 export async function startGame(t, rooms, options = {}) {
   const release = new Release(rooms, options.allowFailures ?? false), timeout = options.timeout ?? TIMEOUT_MS;
-  const { functionTimeout, onError, dryRun, ...others } = options;
-  const app = await startApp(t, () => release.handlers({ ...others, functionTimeout, onError, dryRun }), { manualTicks: true, ...others, timeout });
+  const app = await startApp(t, () => release.handlers(options), { manualTicks: true, ...withoutTypedOptions(options), timeout });
   return new TestGame(app, release, timeout);
 }
 
@@ -39,6 +43,8 @@ export async function startGame(t, rooms, options = {}) {
 class Release {
   /** @type {unknown[]} */
   failures = [];
+  /** The latest load of each room, by name. @type {Map<string, Host>} */
+  hosts = new Map();
   /** Runs for each exception that fails the test. @type {(error: unknown) => void} */
   onFatal = () => {};
   #allowFailures;
@@ -54,7 +60,7 @@ class Release {
   }
 
   /**
-   * Returns the game's handlers, wrapped to record each exception of a typed room. Unless failures are allowed, the wrapper also calls
+   * Returns the game's handlers, wrapped to record each load and exception of a typed room. Unless failures are allowed, the wrapper also calls
    * `onFatal` and answers "reload", which makes the backend's test kit fail the test.
    * @param {TestOptions & TypedOptions} options @returns {Handlers}
    */
@@ -62,7 +68,11 @@ class Release {
     const { kinds } = handlersOf(this.rooms, options);
     for (const [name, handlers] of Object.entries(kinds)) {
       if (typeof this.rooms[name] !== "function") continue;
-      const { error: decide } = handlers;
+      const { load, error: decide } = handlers;
+      handlers.load = (room) => {
+        load?.(room);
+        if (!room.data.host.isCopy) this.hosts.set(room.name, room.data.host);
+      };
       handlers.error = (room, error, failure) => {
         this.failures.push(error);
         const recovery = decide?.(room, error, failure);
@@ -141,6 +151,7 @@ class KitConnection {
 export class TestGame {
   #release;
   #timeout;
+  #tasks;
   /** @type {Set<Link>} */
   #links = new Set();
 
@@ -152,6 +163,15 @@ export class TestGame {
     this.failures = release.failures;
     this.#release = release;
     this.#timeout = timeout;
+    this.#tasks = new TestTasks(app, release.hosts, timeout);
+    const { url, secret } = app.access;
+    /** @type {any} */
+    const server = connectServer({ nodes: url, secret, app: createHash("sha256").update(secret).digest("hex") });
+    /** Calls the rooms' methods as your own server would with `connectServer`. @type {ServerClient<R>} */
+    this.server = withAnyName({}, (kind) => (/** @type {unknown[]} */ ...given) => {
+      const room = server[kind](...given);
+      return withAnyName({}, (method) => (/** @type {unknown[]} */ ...args) => this.#finish(`the server's call ${method}`, room[method](...args)));
+    });
     release.onFatal = (error) => this.#links.forEach((link) => link.end(FAILED, String(error))); // no wait for a room may hang
   }
 
@@ -187,6 +207,29 @@ export class TestGame {
     await this.#finish("the posts", this.app.awaitPosts());
   }
 
+  /**
+   * Waits until all tasks have ended, including those that they start, except for delayed and blocked ones. It skips the pauses between
+   * attempts.
+   */
+  async awaitTasks() {
+    await this.#finish("the tasks", this.#tasks.settle());
+  }
+
+  /**
+   * Skips time for tasks and rate limits, and waits for the tasks that become due. `Date.now()` and alarms are not affected.
+   * @param {number} ms
+   */
+  async advance(ms) {
+    if (!(ms >= 0 && ms < Infinity)) throw new RangeError(`invalid time ${ms}: pass milliseconds`);
+    for (const { rateLimits } of this.#release.hosts.values()) rateLimits.skip(ms);
+    await this.#finish("the tasks", this.#tasks.advance(ms));
+  }
+
+  /** Returns a room's pending tasks. @param {keyof R & string} kind @param {string} [id] @returns {Promise<TaskInfo[]>} */
+  tasks(kind, id = "") {
+    return this.#finish("the list of tasks", this.#tasks.list(nameOf(kind, id)));
+  }
+
   /** Kills the backend, starts another, and waits until the users are back. @param {Rooms} [rooms] a new release for the next backend */
   async crash(rooms = this.#release.rooms) {
     this.#release.rooms = rooms;
@@ -196,8 +239,19 @@ export class TestGame {
   /** Runs a room's `alarm` now. The clock does not move. @param {keyof R & string} kind @param {string} [id] */
   async fireAlarm(kind, id = "") {
     const name = nameOf(kind, id);
-    await this.app.do(name, ({ data }) => /** @type {Loaded} */ (data).alarm.heldUntil = 0);
-    await this.#finish("the alarm", this.app.fireAlarm(name));
+    await this.#finish("the alarm", this.#fire(name));
+  }
+
+  /** @param {string} name */
+  async #fire(name) {
+    await this.app.do(name, ({ data }) => {
+      const { alarm, record } = /** @type {Loaded} */ (data).host;
+      alarm.heldUntil = 0;
+      if (!record.tasks.length) return;
+      if (alarm.time === null) throw new Error(`fire the alarm: room ${JSON.stringify(name)} has none`);
+      record.alarmAt = Date.now();
+    });
+    await this.app.fireAlarm(name);
   }
 
   /**

@@ -25,3 +25,14 @@ export class CallError extends Error {
     this.outcome = outcome;
   }
 }
+
+/**
+ * Reports whether an error is a `Refusal`. The optional `call` only narrows the type of `error.code` to that call's codes.
+ * @template {string} [Code=string]
+ * @param {unknown} error
+ * @param {{ readonly codes?: Code }} [call]
+ * @returns {error is Refusal<Code>}
+ */
+export function isRefusal(error, call) { // eslint-disable-line no-unused-vars
+  return error instanceof Refusal;
+}

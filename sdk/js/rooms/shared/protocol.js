@@ -1,5 +1,6 @@
 // The messages between a page and a typed room. docs/reference/protocols.md describes them for the authors of other clients.
 
+import { checkJSON } from "./json.js";
 /** @import { Patch } from "./patch.js" */
 
 /**
@@ -36,6 +37,8 @@
  * @property {Reply[]} [replies]
  */
 
+/** The app of `trunkline dev`, whose ID a starter's deployment uses too. */
+export const DEFAULT_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736";
 /** The size limit of a page's message, in bytes. */
 export const MAX_CALL = 256 << 10;
 /** How many calls of a page may be in flight. Later ones wait, so that the room need not keep more replies. */
@@ -49,4 +52,10 @@ export const TRY_LATER = 4100;
 export function nameOf(kind, id) {
   if (typeof id !== "string") throw new TypeError(`the ID of a ${kind} must be a string, got ${typeof id}`);
   return id ? `${kind}:${id}` : kind;
+}
+
+/** Encodes a use of a room's method as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
+export function encodeUse(method, args) {
+  const given = args.slice(0, args.findLastIndex((arg) => arg !== undefined) + 1);
+  return JSON.stringify([method, ...checkJSON(given, `the arguments of ${method}`)]);
 }

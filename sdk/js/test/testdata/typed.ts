@@ -1,8 +1,9 @@
 // It compiles beside the trading example. Each line that ends in a comment with "error:" must fail, with a message that has that text.
 
-import { Room, call, caller, event, refuse, serve } from "@trunkline/rooms";
-import { type View, connect, isRefusal, watchRoom } from "@trunkline/rooms/client";
+import { Room, call, caller, event, kick, refuse, serve, task } from "@trunkline/rooms";
+import { type Handle, type View, connect, isRefusal, watchRoom } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
+import { connectServer } from "@trunkline/rooms/server";
 import { startGame } from "@trunkline/rooms/testing";
 import * as v from "valibot";
 import { z } from "zod";
@@ -102,3 +103,37 @@ const kit = await startGame({ after() {} }, rooms);
 (await kit.do("table", "1", (room) => room.state.turn)).toFixed();
 await kit.as("ann").table("1").play({ crad: 1 }); // error: 'crad' does not exist
 await kit.fireAlarm("tabel"); // error: '"tabel"' is not assignable
+
+// Tasks, call options, claims and the server's client.
+class Story extends Room {
+  state = { text: "", coins: 0 };
+  word = event<string>();
+  tell = call(z.string(), (prompt) => this.narrate.start(prompt, { key: "answer" }), { rateLimit: { calls: 5, per: 1000 } });
+  peek = call(() => this.state.text, { unsaved: true });
+  ban = call(z.string(), (user) => caller<{ role: "mod" }>().claims.role === "mod" ? kick(user) : refuse("forbidden"));
+  narrate = task({
+    work: async (prompt: string, { signal, attempt }) => signal.aborted || attempt > 2 ? refuse("late") : { text: prompt },
+    done: ({ text }, prompt) => { this.state.text = text + prompt; },
+    failed: ({ code }, prompt) => this.word.send(code ?? prompt),
+  });
+  remind = task({ done: (user: string) => { this.remind.start(user, { delay: 1000 }); } });
+  sweep = task({ done: () => { this.sweep.start(); } });
+  count = task({ work: () => 1, done: (result) => { this.state.text = result; } }); // error: 'number' is not assignable to type 'string'
+  wrongInput = call(() => this.narrate.start(5)); // error: 'number' is not assignable to parameter of type 'string'
+  wrongClaim = call(() => caller<{ role: string }>().claims.rank); // error: rank
+  credit(coins: number) {
+    return coins > 0 ? this.state.coins += coins : refuse("negative");
+  }
+}
+
+export async function useStory(story: Handle<Story>) {
+  const server = connectServer<{ story: typeof Story }>(), coins: number = await server.story("1", { key: 7 }).credit(100);
+  await server.story("1").credit("100"); // error: 'string' is not assignable to parameter of type 'number'
+  await server.story("1").tell("x"); // error: tell
+  await server.story("1").narrate("x"); // error: narrate
+  await story.credit(coins); // error: credit
+  await server.story().credit(1).catch((error) => isRefusal(error, server.story().credit) && error.code === "negative");
+  await server.story().credit(1).catch((error) => isRefusal(error, server.story().credit) && error.code === "positive"); // error: no overlap
+  await story.tell("x").catch((error) => isRefusal(error, story.tell) && error.code === "rate-limited");
+  await story.peek().catch((error) => isRefusal(error, story.peek) && error.code === "rate-limited"); // error: no overlap
+}

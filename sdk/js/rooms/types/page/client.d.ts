@@ -1,8 +1,8 @@
-import { CallError, Refusal } from "../shared/errors.js";
+import { CallError, Refusal, isRefusal } from "../shared/errors.js";
 import type { App, RoomOptions } from "@trunkline/client";
 /** @import { App, RoomOptions } from "@trunkline/client" */
 /** @import { Link } from "./link.js" */
-export { CallError, Refusal };
+export { CallError, Refusal, isRefusal };
 export { watchRoom } from "./store.js";
 export type Game<Rooms> = import("../shared/types.js").Game<Rooms>;
 export type Handle<R> = import("../shared/types.js").Handle<R>;
@@ -29,13 +29,3 @@ export declare function locate({ nodes, app }?: Partial<App>): App;
  * @returns {Promise<Game<Rooms>>}
  */
 export declare function connect<Rooms>(options?: GameOptions): Promise<Game<Rooms>>;
-/**
- * Reports whether an error is a `Refusal`. The optional `call` only narrows the type of `error.code` to that call's codes.
- * @template {string} [Code=string]
- * @param {unknown} error
- * @param {{ readonly codes?: Code }} [call]
- * @returns {error is Refusal<Code>}
- */
-export declare function isRefusal<Code extends string = string>(error: unknown, call?: {
-    readonly codes?: Code;
-}): error is Refusal<Code>;

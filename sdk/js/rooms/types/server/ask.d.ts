@@ -1,7 +1,6 @@
-import type { Caller } from "@trunkline/backend";
 import type { Host } from "./host.js";
 import type { Moment, Run } from "./run.js";
 /** @param {Host} host @param {string} target @param {string} question @param {Run} run */
 export declare function askRoom(host: Host, target: string, question: string, run: Run): Promise<unknown>;
-/** @param {Host} host @param {Request} request @param {Caller} caller @param {Moment} [moment] the current one by default */
-export declare function answer(host: Host, request: Request, caller: Caller, moment?: Moment): Promise<Response>;
+/** @param {Host} host @param {Request} request from a server @param {Moment} [moment] the current one by default */
+export declare function answer(host: Host, request: Request, moment?: Moment): Promise<Response>;

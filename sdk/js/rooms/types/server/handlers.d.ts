@@ -1,14 +1,10 @@
-import { Alarm } from "./alarm.js";
 import { Host } from "./host.js";
-import { Presence } from "./presence.js";
 import type { Handlers, Options } from "@trunkline/backend";
 import type { RoomClass } from "../shared/types.js";
 import type { ErrorContext } from "./reporter.js";
 export type Rooms = Record<string, RoomClass | Handlers>;
 export type Loaded = {
     host: Host;
-    presence: Presence;
-    alarm: Alarm;
 };
 export type TypedOptions = {
     /**
@@ -24,6 +20,10 @@ export type TypedOptions = {
      * `migrate` and `view`. List those that have no outside effects, or that skip them if `isDryRun()` is true
      */
     dryRun?: readonly ("join" | "tick")[];
+    /**
+     * lets operators and holders of the app's secret read and edit rooms with `trunkline rooms` and the console
+     */
+    inspect?: boolean;
 };
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
@@ -32,6 +32,8 @@ export type TypedOptions = {
  *   and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export declare function handlersOf(rooms: Rooms, { rejoinWait, releaseAfter, log, functionTimeout, onError, dryRun }?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions): {
+export declare function handlersOf(rooms: Rooms, options?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions): {
     kinds: Record<string, Handlers>;
 };
+/** Returns the options that are left for @trunkline/backend. @template {TypedOptions} Given @param {Given} options @returns {Omit<Given, keyof TypedOptions>} */
+export declare function withoutTypedOptions<Given extends TypedOptions>({ functionTimeout, onError, dryRun, inspect, ...others }: Given): Omit<Given, keyof TypedOptions>;

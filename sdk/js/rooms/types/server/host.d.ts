@@ -1,11 +1,15 @@
+import { Alarm } from "./alarm.js";
+import { Presence } from "./presence.js";
 import { Publisher } from "./publisher.js";
+import { RateLimits } from "./rate-limits.js";
 import { RoomRecord } from "./record.js";
+import { TaskRunner } from "./task-runner.js";
 import type { Room } from "@trunkline/backend";
 import type { Outcome } from "../shared/protocol.js";
 import type { Instance, Kind } from "./kind.js";
 import type { Change } from "./publisher.js";
 import type { Reporter } from "./reporter.js";
-import type { Caller, Invocation, Moment } from "./run.js";
+import type { Caller, Invocation, Moment, Surroundings } from "./run.js";
 export type Action = {
     action: () => unknown;
     /**
@@ -21,6 +25,10 @@ export type Action = {
      */
     hasSafeInput?: boolean;
     /**
+     * whether nobody could receive a refusal. One that is thrown, as by `ask`, then counts as an exception
+     */
+    lacksCaller?: boolean;
+    /**
      * what a read-only function sees instead of the current room
      */
     moment?: Moment;
@@ -30,6 +38,7 @@ export type Settings = {
     rejoinWait: number;
     functionTimeout?: number;
     dryRun: readonly ("join" | "tick")[];
+    inspect: boolean;
     reporter: Reporter;
 };
 /** Reports whether a room is a copy that a rollout tests. @param {Room} room */
@@ -39,23 +48,37 @@ export declare class Host {
     #private;
     kind: Kind;
     room: Room<any, any>;
+    settings: Settings;
+    /** Whether the room was stored or has run a function, unlike one that was only loaded for a misspelled name. */
+    isUsed: boolean;
     isCopy: boolean;
+    /** @type {Surroundings} */
+    surroundings: Surroundings;
     /** @type {Instance} */
     instance: Instance;
     record: RoomRecord;
+    /** When the room was loaded, if it may have replaced a deleted room then. */
+    replacedAt: number;
+    /** @type {Alarm} */
+    alarm: Alarm;
+    /** @type {Presence} */
+    presence: Presence;
+    /** @type {TaskRunner} */
+    tasks: TaskRunner;
     publisher: Publisher;
-    /** Set when a function uses `this.sessions`. A dry run resets and reads it, because a copy has no sessions. */
+    /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
     hasReadSessions: boolean;
+    rateLimits: RateLimits;
     /**
-     * Creates a room's object, its RoomRecord from the saved content, and its Publisher. It throws if the room cannot be loaded.
+     * Creates a room's object and its parts from the saved content. It throws if the room cannot be loaded.
      * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings
      */
-    constructor(kind: Kind, room: Room, id: string, { functionTimeout, reporter }: Settings);
+    constructor(kind: Kind, room: Room, id: string, settings: Settings);
     /** @returns {Moment} */
     get moment(): Moment;
     /**
      * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
-     * and both leave the room unchanged. In the functions of WITHOUT_CALLER, a thrown refusal counts as an exception.
+     * and both leave the room unchanged.
      * @param {Step} step
      * @returns {Promise<Outcome>}
      */

@@ -1,6 +1,8 @@
-import { Call, Room } from "./room.js";
+import { Call } from "./call.js";
+import { Room } from "./room.js";
 import type { Definition, RoomClass } from "../shared/types.js";
 import type { Surroundings } from "./run.js";
+import type { CheckedDefinition } from "./task.js";
 /** One typed kind of room. It checks its class when the backend starts, holds the version and tick interval, and creates rooms' objects. */
 export declare class Kind {
     #private;
@@ -24,21 +26,25 @@ export declare class Kind {
     instantiate(id: string, surroundings: Surroundings): Instance;
 }
 /**
- * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls and events
- * for pages, and finds the methods that other rooms may call.
+ * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls,
+ * events and tasks, and finds the methods that other rooms and servers may call.
  */
 export declare class Instance {
     object: Room & Definition;
     firstState: object;
     /** @type {Map<unknown, Call<unknown, unknown>>} */
     calls: Map<unknown, Call<unknown, unknown>>;
-    /** @type {Map<object, string>} */
-    eventNames: Map<object, string>;
+    /** @type {Map<string, CheckedDefinition>} */
+    tasks: Map<string, CheckedDefinition>;
+    /** The field name of each event and task. @type {Map<object, string>} */
+    memberNames: Map<object, string>;
     /** @param {Room & Definition} object @param {Surroundings} surroundings */
     constructor(object: Room & Definition, surroundings: Surroundings);
     /**
-     * Returns the named method, bound to the room's object, for other rooms. It throws for a hook, a member of Room or a missing method.
+     * Returns the named method, bound to the room's object, for other rooms and servers. It throws for a hook, a member of Room or a missing method.
      * @param {unknown} name @returns {(...args: unknown[]) => unknown}
      */
     method(name: unknown): (...args: unknown[]) => unknown;
+    /** Lists the names that `method` accepts, without running any getter. */
+    methodNames(): string[];
 }

@@ -18,4 +18,11 @@ export declare class Presence {
     admitWaiting(): Promise<void>;
     /** @param {Session} session */
     leave(session: Session): Promise<void>;
+    /** Closes the sessions of a user whom a function has taken offline, after the commit. @param {string} user @param {string} code */
+    kick(user: string, code: string): void;
+    /** @param {Session} session */
+    kickCodeOf(session: Session): string | undefined;
+    get hasKicks(): boolean;
+    /** Runs the `leave` of each kicked user. Call it in the handler that has kicked them, so that one commit has both. */
+    finishKicks(): Promise<void>;
 }

@@ -18,6 +18,7 @@ export type Change = {
      */
     sync?: number;
 };
+export type Notice = Pick<Change, "events" | "session" | "replies">;
 export type Seat = {
     /**
      * the view that the page currently has
@@ -58,6 +59,8 @@ export declare class Publisher {
      * @param {Change} change
      */
     add(change: Change): void;
-    /** Sends each page at most one message, with its replies, its events and its view's update for all changes that are due. */
+    /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
+    notify(notice: Notice): void;
+    /** Sends each page its replies, its events and its view's update for all changes that are due. */
     flush(): void;
 }

@@ -1,6 +1,9 @@
+import { Receipts } from "./receipts.js";
 import { Replies } from "./replies.js";
 import type { Instance, Kind } from "./kind.js";
+import type { SavedReceipts } from "./receipts.js";
 import type { SavedReplies } from "./replies.js";
+import type { SavedTask } from "./task.js";
 export type Phase = "missing" | "present" | "deleted";
 export type Saved = {
     /**
@@ -27,9 +30,21 @@ export type Saved = {
     fields: string[];
     online: readonly string[];
     replies: SavedReplies;
+    /**
+     * since format 2
+     */
+    tasks?: readonly SavedTask[];
+    /**
+     * the game's alarm, while tasks share the SDK's alarm with it
+     */
+    alarmAt?: number | null;
+    /**
+     * since format 2
+     */
+    serverCalls?: SavedReceipts;
 };
 export type Attempt = <T>(name: string, action: () => T) => T;
-/** All that a typed room saves: its state, phase, online users, replies and random `life` ID. The SDK keeps its alarm and its posts. */
+/** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
 export declare class RoomRecord {
     #private;
     life: string;
@@ -40,6 +55,9 @@ export declare class RoomRecord {
     /** @type {readonly string[]} */
     online: readonly string[];
     replies: Replies;
+    tasks: readonly SavedTask[];
+    alarmAt: number | null;
+    receipts: Receipts;
     /**
      * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
      * release, and the room then stays in the store as it is.

@@ -1,4 +1,5 @@
 import type { Log } from "@trunkline/backend";
+import type { RecentErrors } from "./recent-errors.js";
 import type { Invocation } from "./run.js";
 export type ErrorContext = {
     /**
@@ -14,15 +15,6 @@ export type ErrorContext = {
      */
     user: string | undefined;
 };
-/** @import { Log } from "@trunkline/backend" */
-/** @import { Invocation } from "./run.js" */
-/**
- * Where an exception happened, as `onError` receives it.
- * @typedef {object} ErrorContext
- * @property {string} room the room's name, such as "match:42"
- * @property {string} function the kind and the function, such as "match.view"
- * @property {string | undefined} user the ID of the user who called, joined, left or viewed
- */
 /** An error that knows its function and user. */
 declare class SourcedError extends Error {
     #private;
@@ -43,11 +35,12 @@ export declare class FunctionError extends SourcedError {
     constructor(kind: string, invocation: Invocation, cause: unknown);
     get timedOut(): boolean;
 }
-/** Tells the developer about mistakes in the game, through warnings in the log and the `onError` option. */
+/** Tells the developer about mistakes in the game, through warnings in the log, the `onError` option and the inspector. */
 export declare class Reporter {
     #private;
-    /** @param {Log} log @param {(error: unknown, context: ErrorContext) => unknown} [onError] */
-    constructor(log: Log, onError?: (error: unknown, context: ErrorContext) => unknown);
+    recent: RecentErrors | undefined;
+    /** @param {Log} log @param {(error: unknown, context: ErrorContext) => unknown} [onError] @param {RecentErrors} [recent] */
+    constructor(log: Log, onError?: (error: unknown, context: ErrorContext) => unknown, recent?: RecentErrors);
     /** Logs a warning, once for each function and topic. @param {string} source @param {string} topic @param {string} text */
     warn(source: string, topic: string, text: string): void;
     /**
@@ -55,5 +48,12 @@ export declare class Reporter {
      * @param {unknown} error @param {ErrorContext} context what is known unless the error names its function
      */
     notify(error: unknown, context: ErrorContext): void;
+    /**
+     * Logs an exception that the game expects, so that it does not count against the room in the console or a rollout.
+     * @param {unknown} error @param {ErrorContext} context @param {string} consequence
+     */
+    tolerate(error: unknown, context: ErrorContext, consequence: string): void;
 }
+/** Describes any thrown value briefly. @param {unknown} error */
+export declare function messageOf(error: unknown): string;
 export {};

@@ -1,5 +1,4 @@
 import { Refusal } from "../shared/errors.js";
-import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Session } from "@trunkline/backend";
 import type { Asks, Posts, RoomClass } from "../shared/types.js";
 export type PostOptions = {
@@ -8,16 +7,10 @@ export type PostOptions = {
      */
     region?: string;
 };
-export type CallerInfo = {
-    /**
-     * the region of the node to which the client is connected, or "" if it is unknown
-     */
-    region: string;
-};
 /** @param {RoomClass} Class @param {string} id */
 export declare function construct(Class: RoomClass, id: string): Room & import("../shared/types.js").Definition;
 /**
- * The base of a game's rooms. A room's functions run one at a time. The state, posts, events and alarm of one function take effect
+ * The base of a game's rooms. A room's functions run one at a time. The state, posts, events, tasks and alarm of one function take effect
  * together, and not at all if it throws or refuses.
  *
  * A class with `static optimistic = true` sends views and events without waiting for the commit, so a crash can take them back. Its calls
@@ -93,24 +86,6 @@ export declare class Room {
     delete(): void;
 }
 /**
- * What `call` returns: a function of a room that pages may call, with the schema of its input.
- * @template Input @template Result
- */
-export declare class Call<Input, Result> {
-    schema: StandardSchemaV1<Input, any> | undefined;
-    run: (input: any) => Result;
-    /** @param {StandardSchemaV1<Input, any> | undefined} schema @param {(input: any) => Result} run */
-    constructor(schema: StandardSchemaV1<Input, any> | undefined, run: (input: any) => Result);
-}
-export declare function call<Schema extends StandardSchemaV1, Result>(schema: Schema, run: (input: StandardSchemaV1.InferOutput<Schema>) => Result): Call<StandardSchemaV1.InferInput<Schema>, Result>;
-export declare function call<Result>(run: () => Result): Call<undefined, Result>;
-/**
- * Returns the client whose call, join or view is running, also after an `await`. Other functions, such as a post's method, `leave`, `alarm`
- * and `tick`, have no client, so their `region` is "". It throws outside a room's function.
- * @returns {CallerInfo}
- */
-export declare function caller(): CallerInfo;
-/**
  * An event that a room sends to its pages, and that is no part of the state. Only pages that are connected get it.
  * @template Data
  */
@@ -135,6 +110,8 @@ export declare class RoomEvent<Data> {
  * @returns {RoomEvent<Data>}
  */
 export declare function event<Data = void>(): RoomEvent<Data>;
+/** @param {unknown} code */
+export declare function checkCode(code: unknown): void;
 /**
  * Creates a `Refusal`. Return or throw it to undo a function's changes, and to tell its caller why. A function that does neither with
  * its refusal fails with an error.

@@ -1,12 +1,19 @@
 export { Refusal } from "../shared/errors.js";
+export { call } from "./call.js";
+export { caller, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
-export { Room, call, caller, copy, event, refuse } from "./room.js";
+export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./run.js";
 export { serve } from "./serve.js";
+export { task } from "./task.js";
 export type Definition = import("../shared/types.js").Definition;
 export type FailedPost = import("../shared/types.js").FailedPost;
 export type RoomEvent<Data> = import("./room.js").RoomEvent<Data>;
-export type CallerInfo = import("./room.js").CallerInfo;
+export type CallOptions = import("./call.js").CallOptions;
+export type CallerInfo = import("./caller.js").CallerInfo;
+export type Task<Input> = import("./task.js").Task<Input>;
+export type TaskContext = import("./task.js").TaskContext;
+export type TaskFailure = import("./task.js").TaskFailure;
 export type PostOptions = import("./room.js").PostOptions;
 export type Rooms = import("./handlers.js").Rooms;
 export type TypedOptions = import("./handlers.js").TypedOptions;
@@ -14,7 +21,11 @@ export type ErrorContext = import("./reporter.js").ErrorContext;
 /** @typedef {import("../shared/types.js").Definition} Definition */
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
-/** @typedef {import("./room.js").CallerInfo} CallerInfo */
+/** @typedef {import("./call.js").CallOptions} CallOptions */
+/** @typedef {import("./caller.js").CallerInfo} CallerInfo */
+/** @template Input @typedef {import("./task.js").Task<Input>} Task */
+/** @typedef {import("./task.js").TaskContext} TaskContext */
+/** @typedef {import("./task.js").TaskFailure} TaskFailure */
 /** @typedef {import("./room.js").PostOptions} PostOptions */
 /** @typedef {import("./handlers.js").Rooms} Rooms */
 /** @typedef {import("./handlers.js").TypedOptions} TypedOptions */

@@ -2,25 +2,30 @@ import { BuiltinWatch } from "./builtins.js";
 import type { Session } from "@trunkline/backend";
 import type { EventMessage } from "../shared/protocol.js";
 import type { RoomClass } from "../shared/types.js";
+import type { Phase } from "./record.js";
+import type { SavedTask } from "./task.js";
 export type Moment = {
     state: object;
     online: readonly string[];
     alarmAt: number | null;
-    phase: import("./record.js").Phase;
+    tasks: readonly SavedTask[];
+    phase: Phase;
 };
 export type Caller = {
     user?: string;
     name?: string;
     region?: string;
+    claims?: unknown;
     from?: string;
 };
+export type Access = keyof typeof PLACES | "write";
 export type Invocation = {
     /**
      * the function's name
      */
     name: string;
     caller?: Caller;
-    access?: "read" | "write";
+    access?: Access;
     /**
      * the length of the chain of asks that led to the function
      */
@@ -36,7 +41,7 @@ export type Surroundings = {
      */
     isCopy: boolean;
     nameOf: (Class: RoomClass, id: string) => string;
-    nameOfEvent: (event: object) => string;
+    nameOfMember: (member: object) => string;
     sessions: () => Session[];
     ask: (target: string, question: string, run: Run) => Promise<unknown>;
     warn: (name: string, topic: string, text: string) => void;
@@ -44,6 +49,12 @@ export type Surroundings = {
      * returns a run without effect, for code that has outlived its function
      */
     runAfterEnd: (ended?: Run) => Run;
+};
+/** Completes the error of a function that exceeds its access. */
+export declare const PLACES: {
+    read: string;
+    unsaved: string;
+    work: string;
 };
 /** Runs the load of a room, or of its copy in a dry run. @template T @param {boolean} isCopy @param {() => T} load */
 export declare const whileLoading: <T>(isCopy: boolean, load: () => T) => T;
@@ -53,10 +64,10 @@ export declare const whileLoading: <T>(isCopy: boolean, load: () => T) => T;
  * @returns {boolean}
  */
 export declare function isDryRun(): boolean;
-/** Ties a room's object, or one of its events, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
+/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
 export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
 /**
- * Returns the current Run of the room to which an object or event belongs. Outside that room's running function, it reports the first such
+ * Returns the current Run of the room to which an object, event or task belongs. Outside that room's running function, it reports the first such
  * use as an error, and returns a Run without effect. It throws for the object of a room that is not loaded.
  * @param {object} member
  */
@@ -72,20 +83,20 @@ export declare function noteRefusal(code: string): void;
  * @param {unknown} value @param {string} name @returns {any}
  */
 export declare function isolatedCopy(value: unknown, name: string): any;
-/** Encodes a post or an `ask` as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
-export declare function encodeUse(method: string, args: unknown[]): string;
-/** One run of one function of a room. It collects the new state, posts, events, alarm and deletion, and applies none of them. */
+/** One run of one function of a room. It collects the function's effects, such as the new state, posts and tasks, and applies none of them. */
 export declare class Run {
     #private;
     name: string;
     depth: number;
     surroundings: Surroundings;
-    online: readonly string[];
-    alarmAt: number | null;
+    access: Access;
+    tasks: readonly SavedTask[];
     hasAwaited: boolean;
     hasEnded: boolean;
     hasTimedOut: boolean;
     hasReadCaller: boolean;
+    /** Whether the function has read the state, the online users or the alarm. */
+    hasReadRoom: boolean;
     isDeleting: boolean;
     /** The code of the last call of `refuse`. @type {string | undefined} */
     refusedWith: string | undefined;
@@ -97,13 +108,20 @@ export declare class Run {
     }[];
     /** @type {Emitted[]} */
     events: Emitted[];
+    /** @type {{ user: string, code: string }[]} */
+    kicks: {
+        user: string;
+        code: string;
+    }[];
     builtins: BuiltinWatch;
     /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
-    constructor(surroundings: Surroundings, { state, online, alarmAt }: Moment, { name, caller, access, depth }: Invocation);
+    constructor(surroundings: Surroundings, { state, online, alarmAt, tasks }: Moment, { name, caller, access, depth }: Invocation);
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
-    /** The sessions of the online users. It throws in a method that `ask` runs, and in a view, which is not updated when sessions change. */
+    get online(): readonly string[];
+    get alarmAt(): number | null;
+    /** The sessions of the online users. Only functions that may write get them, because a view is not updated when sessions change. */
     get sessions(): Session<any>[];
     get state(): object;
     set state(state: object);
@@ -117,6 +135,10 @@ export declare class Run {
     ask(Class: RoomClass, id: string, method: string, args: unknown[]): Promise<unknown>;
     /** @param {object} event @param {unknown} data @param {string | undefined} user */
     emit(event: object, data: unknown, user: string | undefined): void;
+    /** @param {readonly SavedTask[]} tasks */
+    setTasks(tasks: readonly SavedTask[]): void;
+    /** @param {string} user @param {string} code */
+    kick(user: string, code: string): void;
     delete(): void;
     /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
     warn(topic: string, text: string): void;

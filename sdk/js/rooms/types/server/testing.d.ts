@@ -1,6 +1,8 @@
 import type { Handlers } from "@trunkline/backend";
 import type { TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing";
-import type { Game, RoomClass } from "../shared/types.js";
+import type { Game, RoomClass, ServerClient } from "../shared/types.js";
+import type { Host } from "./host.js";
+import type { TaskInfo } from "./task-runner.js";
 import type { TypedOptions, Rooms } from "./handlers.js";
 /**
  * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set
@@ -18,13 +20,15 @@ declare class Release {
     rooms: Rooms;
     /** @type {unknown[]} */
     failures: unknown[];
+    /** The latest load of each room, by name. @type {Map<string, Host>} */
+    hosts: Map<string, Host>;
     /** Runs for each exception that fails the test. @type {(error: unknown) => void} */
     onFatal: (error: unknown) => void;
     /** @param {Rooms} rooms @param {boolean} allowFailures */
     constructor(rooms: Rooms, allowFailures: boolean);
     throwIfFailed(): void;
     /**
-     * Returns the game's handlers, wrapped to record each exception of a typed room. Unless failures are allowed, the wrapper also calls
+     * Returns the game's handlers, wrapped to record each load and exception of a typed room. Unless failures are allowed, the wrapper also calls
      * `onFatal` and answers "reload", which makes the backend's test kit fail the test.
      * @param {TestOptions & TypedOptions} options @returns {Handlers}
      */
@@ -40,6 +44,8 @@ export declare class TestGame<R extends Rooms> {
     app: TestApp;
     /** The exceptions of the typed rooms so far. */
     failures: unknown[];
+    /** Calls the rooms' methods as your own server would with `connectServer`. @type {ServerClient<R>} */
+    server: ServerClient<R>;
     /** @param {TestApp} app @param {Release} release @param {number} timeout */
     constructor(app: TestApp, release: Release, timeout: number);
     /**
@@ -65,6 +71,18 @@ export declare class TestGame<R extends Rooms> {
     }[];
     /** Waits until all posts have arrived, including those that they cause. */
     awaitPosts(): Promise<void>;
+    /**
+     * Waits until all tasks have ended, including those that they start, except for delayed and blocked ones. It skips the pauses between
+     * attempts.
+     */
+    awaitTasks(): Promise<void>;
+    /**
+     * Skips time for tasks and rate limits, and waits for the tasks that become due. `Date.now()` and alarms are not affected.
+     * @param {number} ms
+     */
+    advance(ms: number): Promise<void>;
+    /** Returns a room's pending tasks. @param {keyof R & string} kind @param {string} [id] @returns {Promise<TaskInfo[]>} */
+    tasks(kind: keyof R & string, id?: string): Promise<TaskInfo[]>;
     /** Kills the backend, starts another, and waits until the users are back. @param {Rooms} [rooms] a new release for the next backend */
     crash(rooms?: Rooms): Promise<void>;
     /** Runs a room's `alarm` now. The clock does not move. @param {keyof R & string} kind @param {string} [id] */

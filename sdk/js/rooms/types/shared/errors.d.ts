@@ -18,3 +18,13 @@ export declare class CallError extends Error {
     /** @param {"failed" | "unknown"} outcome @param {string} message @param {Error} [cause] */
     constructor(outcome: "failed" | "unknown", message: string, cause?: Error);
 }
+/**
+ * Reports whether an error is a `Refusal`. The optional `call` only narrows the type of `error.code` to that call's codes.
+ * @template {string} [Code=string]
+ * @param {unknown} error
+ * @param {{ readonly codes?: Code }} [call]
+ * @returns {error is Refusal<Code>}
+ */
+export declare function isRefusal<Code extends string = string>(error: unknown, call?: {
+    readonly codes?: Code;
+}): error is Refusal<Code>;

@@ -94,6 +94,8 @@ export type Down = {
  * @property {EventMessage[]} [events]
  * @property {Reply[]} [replies]
  */
+/** The app of `trunkline dev`, whose ID a starter's deployment uses too. */
+export declare const DEFAULT_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736";
 /** The size limit of a page's message, in bytes. */
 export declare const MAX_CALL: number;
 /** How many calls of a page may be in flight. Later ones wait, so that the room need not keep more replies. */
@@ -104,3 +106,5 @@ export declare const REFUSED = 4600;
 export declare const TRY_LATER = 4100;
 /** Returns a room's name: "kind:id", or only the kind if the ID is empty. @param {string} kind @param {string} id */
 export declare function nameOf(kind: string, id: string): string;
+/** Encodes a use of a room's method as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
+export declare function encodeUse(method: string, args: unknown[]): string;

@@ -1,5 +1,6 @@
 import type { WaitReason } from "@trunkline/client";
-import type { Call, Room, RoomEvent } from "../server/room.js";
+import type { Call } from "../server/call.js";
+import type { Room, RoomEvent } from "../server/room.js";
 import type { Refusal } from "./errors.js";
 /** What a room's class may define besides its calls, events and methods: its state and version, and hooks such as `view` and `join`. */
 export interface Definition {
@@ -63,6 +64,25 @@ type Asking<R> = {
 export type Posts<R> = Posting<Methods<R>>;
 /** A room's methods, as `this.ask` offers them: each returns a promise of its result, without the refusals. */
 export type Asks<R> = Asking<Methods<R>>;
+/** The options of a server's calls to one room. */
+export interface ServerCallOptions {
+    /** An idempotency key, such as an order's ID. A method that has already run with this key in this room returns its first outcome. */
+    key?: string | number;
+    /** The region in which the call opens the room. It has no effect if the room is already placed. */
+    region?: string;
+}
+/** A room's method on a server. `codes` only types its refusals for `isRefusal`. */
+export interface ServerMethod<Args extends unknown[], Result> {
+    (...args: Args): Promise<Value<Result>>;
+    readonly codes?: CodesOf<Result> | "not-found" | "exists";
+}
+type Serving<R> = {
+    readonly [Name in keyof R as R[Name] extends (...args: any) => any ? Name : never]: R[Name] extends (...args: infer Args) => infer Result ? ServerMethod<Args, Result> : never;
+};
+/** The result of `connectServer`: for each typed kind, a function from a room's ID to its methods. A kind's only room has the ID "". */
+export type ServerClient<Rooms> = {
+    readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? Kind : never]: (id?: string, options?: ServerCallOptions) => Serving<Methods<Instance<Rooms[Kind]>>>;
+};
 /** The refusal codes that any call can get, besides those of the room's own functions. */
 export type CommonCode = "invalid-input" | "unknown-call" | "not-found" | "exists" | "deleted" | "outdated";
 /** A room's call on a page: a function from the input to a promise of the result. `codes` only types its refusals for `isRefusal`. */

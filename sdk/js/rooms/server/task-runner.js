@@ -1,0 +1,210 @@
+import { Refusal } from "../shared/errors.js";
+import { copyJSON } from "../shared/json.js";
+import { FunctionError, messageOf } from "./reporter.js";
+import { runWork } from "./work.js";
+/** @import { Host } from "./host.js" */
+/** @import { CheckedDefinition, SavedTask, TaskOutcome } from "./task.js" */
+/** @import { WorkEnd } from "./work.js" */
+
+/** @typedef {{ controller: AbortController, isWork: boolean }} Attempt */
+
+/** How many tasks of one room may do their work concurrently. */
+const MAX_RUNNING = 16;
+const FIRST_RETRY_MS = 1000, MAX_RETRY_MS = 300_000;
+/** Further interrupted attempts count as failures, so that work which crashes its backend does not do so forever. */
+const MAX_INTERRUPTIONS = 5;
+
+/** @param {number} count of the failures so far */
+const retryTime = (count) => Date.now() + Math.min(FIRST_RETRY_MS * 2 ** (count - 1), MAX_RETRY_MS);
+
+/**
+ * Runs a loaded room's tasks. A task leaves the record in the commit that has the changes of its `done` or `failed`, so those apply exactly
+ * once. Only the room's handlers may call the methods.
+ */
+export class TaskRunner {
+  /** Whether a `done` or `failed` is running. Its task is no longer in the record then. */
+  isFinishing = false;
+  #host;
+  /** The current attempt of each due task, by ID. The result of any other attempt is discarded. @type {Map<string, Attempt>} */
+  #attempts = new Map();
+
+  /** @param {Host} host */
+  constructor(host) {
+    this.#host = host;
+  }
+
+  get #tasks() {
+    return this.#host.record.tasks;
+  }
+
+  /** Continues the tasks after a load. Blocked ones are retried immediately, because this release may have the fix. */
+  resume() {
+    const { room, alarm, isCopy } = this.#host;
+    if (isCopy) return;
+    room.keepLoadedWhile(() => this.#tasks.some(({ at }) => at === undefined));
+    room.signal.addEventListener("abort", () => this.#abortAllBut([]));
+    if (!this.#tasks.length) return;
+    void room.do(() => {
+      if (this.#tasks.length) alarm.recover();
+      if (this.#tasks.some(({ blocked }) => blocked)) this.hurry(({ blocked }) => Boolean(blocked));
+      else this.advance();
+    });
+  }
+
+  /** Starts the delayed tasks whose time has come. */
+  startDue() {
+    const now = Date.now();
+    this.hurry(({ at = now }) => at <= now);
+  }
+
+  /** Starts some waiting tasks now, in the order of their times. @param {(task: SavedTask) => boolean} selects */
+  hurry(selects) {
+    if (!this.#tasks.length) return;
+    const inOrder = this.#tasks.toSorted((a, b) => (a.at ?? 0) - (b.at ?? 0));
+    this.#store(inOrder.map((task) => selects(task) ? { ...task, at: undefined } : task));
+  }
+
+  /** Moves the clock forward, for the test kit. @param {number} ms */
+  skip(ms) {
+    this.#host.record.tasks = this.#tasks.map((task) => task.at === undefined ? task : { ...task, at: task.at - ms });
+    this.startDue();
+  }
+
+  /** @param {string} id */
+  cancel(id) {
+    this.#store(this.#tasks.filter((task) => task.id !== id));
+  }
+
+  /** Returns the pending tasks as the inspector and the test kit show them. @returns {TaskInfo[]} */
+  list() {
+    return this.#tasks.map(({ id, name, key, input, at, runs = 0, failures, blocked, error }) => {
+      const waiting = failures ? "retrying" : "scheduled", due = this.#attempts.has(id) ? "running" : "queued";
+      return { id, name, key, input, status: blocked ? "blocked" : at === undefined ? due : waiting, at, attempts: runs, error };
+    });
+  }
+
+  /** Aborts the attempts of cancelled tasks, and begins those of due ones. Call it after each change to the list. */
+  advance() {
+    const { room, instance, isCopy } = this.#host;
+    if (isCopy || room.signal.aborted) return;
+    this.#abortAllBut(this.#tasks);
+
+    let running = [...this.#attempts.values()].filter(({ isWork }) => isWork).length;
+    for (const task of this.#tasks) {
+      if (task.at !== undefined || this.#attempts.has(task.id)) continue;
+      const definition = instance.tasks.get(task.name);
+      if (!definition?.work || task.outcome) this.#end(task.id, this.#open(task, false));
+      else if (running++ < MAX_RUNNING) void this.#work(task, definition);
+    }
+  }
+
+  /** @param {readonly SavedTask[]} tasks */
+  #abortAllBut(tasks) {
+    const kept = new Set(tasks.map(({ id }) => id));
+    for (const [id, { controller }] of this.#attempts) {
+      if (kept.has(id)) continue;
+      this.#attempts.delete(id);
+      controller.abort();
+    }
+  }
+
+  /** @param {SavedTask} task @param {boolean} isWork */
+  #open({ id }, isWork) {
+    const attempt = { controller: new AbortController(), isWork };
+    this.#attempts.set(id, attempt);
+    return attempt;
+  }
+
+  /** Counts an attempt, and runs it after the commit. @param {SavedTask} before @param {CheckedDefinition} definition */
+  async #work(before, definition) {
+    const host = this.#host, { id, runs = 0, failures = 0 } = before, attempt = this.#open(before, true);
+    if (runs - failures >= MAX_INTERRUPTIONS) {
+      return this.#end(id, attempt, { error: new Error("crashes or restarts of the backend keep interrupting the work"), isFinal: false });
+    }
+
+    const task = { ...before, runs: runs + 1 }, { moment } = host;
+    host.record.tasks = this.#with(task);
+    if (!await host.room.committed() || attempt.controller.signal.aborted) return;
+    this.#end(id, attempt, await runWork(host, moment, task, attempt.controller, definition));
+  }
+
+  /** Queues the end of an attempt. @param {string} id @param {Attempt} attempt @param {WorkEnd} [end] undefined if no work was left */
+  #end(id, attempt, end) {
+    void this.#host.room.do(() => {
+      const task = this.#tasks.find((each) => each.id === id);
+      if (!task || this.#attempts.get(id) !== attempt) return;
+      this.#attempts.delete(id);
+      if (!end) return this.#finish(task, task.outcome);
+      return "error" in end ? this.#fail(task, end) : this.#finish(task, end);
+    });
+  }
+
+  /** @param {SavedTask} task @param {{ error: unknown, isFinal: boolean }} end */
+  #fail(task, { error, isFinal }) {
+    const host = this.#host, { kind, room, settings: { reporter } } = host, failures = (task.failures ?? 0) + 1, message = messageOf(error);
+    const { attempts, failed } = /** @type {CheckedDefinition} */ (host.instance.tasks.get(task.name));
+    const context = { room: room.name, function: `${kind.name}.${task.name}`, user: undefined };
+    if (!isFinal && failures < attempts) {
+      reporter.tolerate(error, context, `and will be retried (failure ${failures} of ${attempts})`);
+      return this.#store(this.#with({ ...task, failures, error: message, at: retryTime(failures) }));
+    }
+
+    if (error instanceof Refusal) return this.#finish(task, { failure: { message, code: error.code } });
+    if (failed) reporter.tolerate(error, context, "and will not be retried");
+    else host.report(new FunctionError(kind.name, { name: task.name }, error), context.function);
+    return this.#finish(task, { failure: { message } });
+  }
+
+  /**
+   * Removes a task, and runs its `done` or `failed`. If the release lacks the task or throws, the task returns to the list with its outcome.
+   * @param {SavedTask} task @param {TaskOutcome | undefined} outcome undefined for a timer, or a task that the release lacks
+   */
+  async #finish(task, outcome) {
+    const host = this.#host, { id, name } = task, definition = host.instance.tasks.get(name);
+    const action = () => {
+      if (!definition) throw new Error(`an earlier release has started the task ${JSON.stringify(name)}, but the class lacks it; add it, or cancel the task`);
+      const { done, failed } = definition, input = copyJSON(task.input, "input");
+      if (outcome?.failure) return failed?.({ ...outcome.failure }, input);
+      return done?.(outcome ? copyJSON(outcome.value, "result") : input, input);
+    };
+
+    this.isFinishing = true;
+    this.cancel(id);
+    try {
+      await host.run({ name, action, lacksCaller: true });
+    } catch (error) {
+      const blocked = (task.blocked ?? 0) + 1, message = messageOf(error instanceof FunctionError ? error.cause : error);
+      this.#store([...this.#tasks, { ...task, outcome, blocked, error: message, at: retryTime(blocked) }]);
+      throw error;
+    } finally {
+      this.isFinishing = false;
+    }
+  }
+
+  /** @param {SavedTask} changed */
+  #with(changed) {
+    return this.#tasks.map((task) => task.id === changed.id ? changed : task);
+  }
+
+  /** @param {readonly SavedTask[]} tasks */
+  #store(tasks) {
+    const { alarm, room } = this.#host;
+    alarm.set(alarm.time, tasks);
+    void room.committed(); // the SDK would otherwise wait a second, in which a crash repeats the work
+    this.advance();
+  }
+}
+
+/**
+ * A pending task, as the inspector and the test kit show it.
+ * @typedef {object} TaskInfo
+ * @property {string} id
+ * @property {string} name
+ * @property {string} [key]
+ * @property {unknown} [input]
+ * @property {"scheduled" | "queued" | "running" | "retrying" | "blocked"} status "blocked" means that the release lacks the task, or that its
+ *   `done` or `failed` throws
+ * @property {number} [at] when a waiting task is due, in Unix milliseconds
+ * @property {number} attempts
+ * @property {string} [error]
+ */

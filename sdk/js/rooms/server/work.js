@@ -1,0 +1,64 @@
+// Runs one attempt of a task's work, outside its room's queue.
+
+import { Refusal } from "../shared/errors.js";
+import { copyJSON } from "../shared/json.js";
+import { Run } from "./run.js";
+import { FunctionTimeout } from "./timeout.js";
+/** @import { Host } from "./host.js" */
+/** @import { Moment } from "./run.js" */
+/** @import { CheckedDefinition, SavedTask } from "./task.js" */
+
+/** `isFinal` means that another attempt would fail in the same way. @typedef {{ value: unknown } | { error: unknown, isFinal: boolean }} WorkEnd */
+
+/** Publishes its events immediately, until the attempt is aborted. */
+class WorkRun extends Run {
+  #host;
+  #signal;
+
+  /** @param {Host} host @param {Moment} moment @param {string} name @param {AbortSignal} signal */
+  constructor(host, moment, name, signal) {
+    super(host.surroundings, moment, { name, access: "work" });
+    this.#host = host;
+    this.#signal = signal;
+  }
+
+  /** @override @param {object} event @param {unknown} data @param {string | undefined} user */
+  emit(event, data, user) {
+    super.emit(event, data, user);
+    const events = this.events.splice(0);
+    if (!this.#signal.aborted) this.#host.publisher.notify({ events });
+  }
+}
+
+/**
+ * Resolves when the work ends or times out, and never rejects.
+ * @param {Host} host @param {Moment} moment a committed one @param {SavedTask} task @param {AbortController} attempt
+ * @param {CheckedDefinition} definition
+ * @returns {Promise<WorkEnd>}
+ */
+export function runWork(host, moment, { id, name, input, runs = 1 }, attempt, { work, timeout }) {
+  const { signal } = attempt, run = new WorkRun(host, moment, name, signal);
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => {
+      const error = new FunctionTimeout(`the work of ${host.kind.name}.${name} exceeded its timeout of ${timeout} ms`);
+      resolve({ error, isFinal: false });
+      attempt.abort(error);
+    }, timeout).unref();
+
+    const start = async () => run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal }));
+    void start().then(endOf, (error) => ({ error: run.explain(error), isFinal: error instanceof Refusal })).then((end) => {
+      clearTimeout(timer);
+      if (!signal.aborted) run.end(); // the callbacks of aborted work may still send events, which is not a mistake
+      resolve(end);
+    });
+  });
+}
+
+/** @param {unknown} result @returns {WorkEnd} */
+function endOf(result) {
+  try {
+    return result instanceof Refusal ? { error: result, isFinal: true } : { value: copyJSON(result, "result") };
+  } catch (error) {
+    return { error, isFinal: true };
+  }
+}

@@ -1,0 +1,23 @@
+export type CallerInfo = {
+    /**
+     * the region of the node to which the client is connected, or "" if it is unknown
+     */
+    region: string;
+};
+/**
+ * Returns the client whose call, join or view is running, also after an `await`. `claims` is the `data` of its token, or an empty object.
+ * Other functions, such as a post's method, `leave`, `alarm` and `tick`, have no client, so their `region` is "" and their `claims` are
+ * empty. It throws outside a room's function.
+ * @template {object} [Claims=Record<string, any>]
+ * @returns {CallerInfo & { readonly claims: Partial<Claims> }}
+ */
+export declare function caller<Claims extends object = Record<string, any>>(): CallerInfo & {
+    readonly claims: Partial<Claims>;
+};
+/**
+ * Removes a user from the room, together with the running function's changes. The user's `leave` runs, and all of that user's tabs are
+ * closed with a refusal. A user who returns goes through `join`, so keep bans in the state. It does nothing if the user is offline.
+ * @param {string} user
+ * @param {string} [code] of the refusal, as for `refuse`
+ */
+export declare function kick(user: string, code?: string): void;
