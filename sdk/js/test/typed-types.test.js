@@ -7,7 +7,7 @@ import { build } from "esbuild";
 import { inSDK, tsc } from "../generate.js";
 import { typedProject } from "./typed.js";
 
-const guide = readFileSync(inSDK("../../docs/build/typed-rooms.md"), "utf8");
+const guide = ["typed-rooms", "server-calls", "tasks"].map((name) => readFileSync(inSDK(`../../docs/build/${name}.md`), "utf8")).join("\n");
 
 test("the example and the guide compile, and each wrong name, payload and result fails on its line with a message that names it", (t) => {
   const folder = typedProject(t);
@@ -15,7 +15,7 @@ test("the example and the guide compile, and each wrong name, payload and result
   writeFileSync(join(folder, "ws.d.ts"), 'declare module "ws";');
   const programs = [...guide.matchAll(/^```ts\n\/\/ (\S+\.ts)\n(import .*?)^```/gms)];
   for (const [, name, text] of programs) writeFileSync(join(folder, `guide-${name}`), text.replaceAll('from "./', 'from "./guide-'));
-  assert.ok(programs.length >= 3);
+  assert.ok(programs.length >= 6);
 
   const errors = tsc("-p", folder), lines = readFileSync(join(folder, "typed.ts"), "utf8").split("\n");
   const expected = lines.map((line, i) => ({ place: `typed.ts(${i + 1},`, text: line.split(" // error: ")[1] })).filter(({ text }) => text);
