@@ -6,5 +6,6 @@ export { auto } from "./client/auto.js";
 export { Message, RoomError, connect, createRoom, login, logout } from "./client/client.js";
 export * from "./backend/backend.js";
 
-throw new Error('This package is the whole repository of Trunkline. Import "@trunkline/client" or "@trunkline/backend". '
-  + "To get both, uninstall it and run `npm install GIT-URL`, with no name before the URL and no `#path:` after it.");
+throw new Error('This package is the whole repository of Trunkline. Import "@trunkline/client" or "@trunkline/backend", '
+  + 'or "@trunkline/rooms" for typed rooms. '
+  + "To get them, uninstall it and run `npm install GIT-URL`, with no name before the URL and no `#path:` after it.");

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,14 +28,18 @@ func TestChatRunsAsInstalledFromAFreshClone(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newProject(t, env)
-			if name == "npm pack" {
+			switch name {
+			case "git URL":
+				p.installFromGit(command)
+				p.checkTypedCall(built)
+			case "npm pack":
 				p.installWithRooms(command)
-			} else {
+			default:
 				p.run(installPage(t, command))
 			}
 			p.checkTypes("types.mts")
 			p.checkChat(built)
-			p.checkHook(name == "path")
+			p.checkHooks(name == "path")
 		})
 	}
 	t.Run("Go SDK", func(t *testing.T) {
@@ -153,10 +158,35 @@ func (p project) installWithRooms(text string) {
 	p.checkRooms()
 }
 
+// installFromGit installs from a git URL, and then from the lock file. The registry has none of Trunkline's packages.
+func (p project) installFromGit(text string) {
+	p.env = append(slices.Clip(p.env), "npm_config_offline=false", "npm_config_registry="+startRegistry(p.t).url)
+	for _, install := range []string{installPage(p.t, text), "npm ci"} {
+		p.run(install)
+		p.run("npm ls --all") // fails if the root's package.json lacks a dependency of typed rooms, or has another version
+		p.run(`test "$(find node_modules -name backend.js -o -path '*/client/client.js' | wc -l)" -eq 2`)
+		p.checkRooms()
+	}
+}
+
 // checkRooms loads the entries of typed rooms that need no React, and checks the types of a backend and a page.
 func (p project) checkRooms() {
-	p.run(`for entry in rooms rooms/client rooms/testing; do node --input-type=module -e "import '@trunkline/$entry'"; done`)
+	p.write("entries.mjs", `import { readFileSync } from "node:fs";
+		const { exports } = JSON.parse(readFileSync("node_modules/@trunkline/rooms/package.json", "utf8"));
+		for (const entry of Object.keys(exports)) if (entry !== "./react") await import("@trunkline/rooms" + entry.slice(1));`)
+	p.run("node entries.mjs")
 	p.checkTypes("rooms.mts")
+}
+
+// checkTypedCall runs a typed room in the test kit, on the given binary.
+func (p project) checkTypedCall(binary string) {
+	p.write("counter.test.mjs", `import assert from "node:assert/strict";
+		import { test } from "node:test";
+		import { Room, call } from "@trunkline/rooms";
+		import { startGame } from "@trunkline/rooms/testing";
+		class Counter extends Room { state = { count: 0 }; add = call(() => ++this.state.count); }
+		test("a call runs", async (t) => assert.equal(await (await startGame(t, { counter: Counter })).as("ann").counter().add(), 1));`)
+	p.run(fmt.Sprintf("TRUNKLINE=%q node counter.test.mjs", binary))
 }
 
 // checkTypes compiles a strict program from testdata, as a project for Node and as one for a bundler.
@@ -167,8 +197,8 @@ func (p project) checkTypes(program string) {
 		` + tsc + ` --module preserve --moduleResolution bundler --lib es2022,dom`)
 }
 
-// checkHook renders a component with the project's own React, which the client must not have installed.
-func (p project) checkHook(linked bool) {
+// checkHooks renders components with the project's own React, which no package may have installed. A linked project has no typed rooms.
+func (p project) checkHooks(linked bool) {
 	if linked {
 		p.run(`rm -r node_modules package-lock.json; npm install --install-links`)
 	}
@@ -179,6 +209,17 @@ func (p project) checkHook(linked bool) {
 	p.run(`test ! -e node_modules/react
 		for name in react react-dom scheduler; do cp -R "$ROOT/sdk/js/node_modules/$name" node_modules; done
 		test "$(node hook.mjs)" = connecting`)
+	if linked {
+		return
+	}
+
+	p.write("hook.mjs", `import { createElement } from "react";
+		import { renderToString } from "react-dom/server";
+		import { connect } from "@trunkline/rooms/client";
+		import { useRoom } from "@trunkline/rooms/react";
+		const game = await connect({ token: "unused" });
+		console.log(renderToString(createElement(() => useRoom(game.lobby).status)));`)
+	p.run(`test "$(node hook.mjs)" = connecting`)
 }
 
 // checkChat runs the README's chat on the given binary, and kills its backend between two messages.

@@ -3,6 +3,7 @@
 import { Room, call, serve } from "@trunkline/rooms";
 import { connect } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
+import type { startGame } from "@trunkline/rooms/testing";
 
 class Counter extends Room {
   state = { count: 0 };
@@ -18,3 +19,7 @@ const count: number = await game.counter().add();
 game.counter().subtract(count);
 // @ts-expect-error
 console.log(useRoom(game.counter).state?.total);
+
+declare const kit: Awaited<ReturnType<typeof startGame<typeof rooms>>>;
+// @ts-expect-error
+kit.as("ann").counter().subtract(count);
