@@ -101,6 +101,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.WaitText("h2", "This match is over")
 
 	project.checkDistantOpponent(ann, bob)
+	checkInvitation(t, browser, url)
 	project.checkEndlessLoop()
 	project.interruptDev()
 	project.checkDebugger()

@@ -41,7 +41,7 @@ func TestDeployStopsBrokenReleases(t *testing.T) {
 	}{
 		{throwIn("view() {"), "deploy", "a broken release", testsFail},
 		{throwIn("join() {"), "deploy", "a broken release", testsFail},
-		{throwIn("create(first: User) {"), "deploy", "a broken release", testsFail},
+		{throwIn("create(first: User, byInvitation = false) {"), "deploy", "a broken release", testsFail},
 		{throwIn("({ column, moves }) => {"), "deploy", "a broken release", testsFail},
 		{throwingMigration, "deploy", "a broken release", rolloutFails},
 		{lossyMigration, "deploy", "reading 'map'", rolloutFails},

@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Room } from "@trunkline/rooms";
 import { startGame } from "@trunkline/rooms/testing";
-import { TURN_MS, VERSION, cell, newGame, play } from "./server/game.ts";
+import { INVITE_MS, MAX_NAME_LENGTH, TURN_MS, VERSION, cell, newGame, play } from "./server/game.ts";
 import { rooms } from "./server/rooms.ts";
 
 const MADE_UP = "0000000001";
 const start = (t, options) => startGame(t, rooms, { timeout: 20_000, ...options });
 const usersOf = ({ players }) => players.map(({ user }) => user);
 const find = (game, user) => game.as(user).lobby().find();
+const invite = (game, user) => game.as(user).lobby().invite();
 
 async function listed(game) {
   await game.awaitPosts();
@@ -74,6 +75,78 @@ test("of those who follow one invitation, one gets the seat", async (t) => {
   assert.deepEqual(outcomes.map(({ reason }) => reason?.code).sort(), ["no-seat", "no-seat", undefined]);
   assert.deepEqual((await listed(game)).map(usersOf), [usersOf(ann.state)]);
   assert.equal(ann.state.players.length, 2);
+});
+
+test("no pairing takes an invited seat, and the match is listed for spectators once it runs", async (t) => {
+  const game = await start(t), id = await invite(game, "ann");
+  assert.equal(await invite(game, "ann"), id);
+  const other = await find(game, "eve"), eve = game.as("eve").lobby();
+  await game.fireAlarm("lobby");
+  assert.deepEqual((await listed(game)).map(usersOf), [["ann"], ["eve"]]);
+  assert.equal(await game.do("lobby", "", (lobby) => lobby.alarmAt), null);
+  assert.deepEqual(eve.state.matches.map((match) => match.id), [other]);
+
+  await assert.rejects(game.as("ann").lobby().sit(id), { code: "no-seat" });
+  await game.as("bob").lobby().sit(id);
+  await assert.rejects(eve.sit(id), { code: "no-seat" });
+  assert.deepEqual(eve.state.matches.map(usersOf), [["ann", "bob"], ["eve"]]);
+  assert.deepEqual([await invite(game, "ann"), await find(game, "ann")], [id, id]);
+});
+
+test("a waiting player can switch between a search, an invitation and a friend's link", async (t) => {
+  const game = await start(t);
+  for (const [before, after] of [[find, invite], [invite, find]]) {
+    const old = await enter(game, "ann", await before(game, "ann")), id = await after(game, "ann");
+    assert.deepEqual((await listed(game)).map((match) => match.id), [id]);
+    await until(old, ({ status }) => status === "closed");
+  }
+
+  const anns = await invite(game, "ann"), bobs = await invite(game, "bob");
+  await Promise.allSettled([game.as("ann").lobby().sit(bobs), game.as("bob").lobby().sit(anns)]);
+  assert.deepEqual((await listed(game)).map((match) => usersOf(match).sort()), [["ann", "bob"]]);
+});
+
+test("an invitation waits longer for its absent host, until the first move", async (t) => {
+  const game = await start(t), id = await invite(game, "ann");
+  const timeLeft = () => game.do("match", id, (match) => match.alarmAt - Date.now());
+  await (await enter(game, "ann", id)).close();
+  assert.ok(await timeLeft() > INVITE_MS - TURN_MS);
+  await game.as("bob").lobby().sit(id);
+  await game.awaitPosts();
+  assert.ok(await timeLeft() > INVITE_MS - TURN_MS);
+  await game.as("ann").match(id).drop({ column: 0, moves: 0 });
+  assert.ok(await timeLeft() <= TURN_MS);
+});
+
+test("a nickname applies to the running and the next match, and the lobby keeps it only while its user is online", async (t) => {
+  const game = await start(t), lobby = game.as("ann").lobby(), id = await lobby.find();
+  await find(game, "bob");
+  const bob = await enter(game, "bob", id);
+  await lobby.rename(" Annie ");
+  for (const name of ["", "  ", "x".repeat(MAX_NAME_LENGTH + 1), 7]) await assert.rejects(lobby.rename(name), { code: "invalid-input" });
+  assert.deepEqual([(await listed(game))[0].players[0].name, bob.state.players[0].name, lobby.state.name], ["Annie", "Annie", "Annie"]);
+
+  await runOut(game, id);
+  await game.awaitPosts();
+  await lobby.find();
+  assert.deepEqual((await listed(game)).map(({ players }) => players[0].name), ["Annie"]);
+  await lobby.close();
+  assert.deepEqual(await game.do("lobby", "", ({ state }) => state.newNames), {});
+});
+
+test("a lobby and a match that the starter of 0.6.0 saved are played on", async (t) => {
+  const player = { user: "ann", name: "ann" };
+  const game = await startGame(t, { lobby: class extends Room {}, match: class extends Room {} }, { timeout: 20_000 });
+  await game.do("lobby", "", (room) => room.state = { matches: [{ id: MADE_UP, players: [{ ...player, online: true }] }] });
+  await game.do("match", MADE_UP, (room) => room.state = { players: [player], columns: [[], [], [], [], [], [], []], moves: 0 });
+  await game.crash(rooms);
+
+  await game.as("ann").lobby().rename("Annie");
+  await game.as("bob").lobby().sit(MADE_UP);
+  await game.awaitPosts();
+  const ann = await enter(game, "ann", MADE_UP);
+  await ann.drop({ column: 0, moves: 0 });
+  assert.deepEqual([ann.state.moves, ann.state.players.map(({ name }) => name)], [1, ["Annie", "bob"]]);
 });
 
 test("a player who closes her page before she arrives is nobody's opponent, and her match is abandoned", async (t) => {

@@ -5,6 +5,11 @@ export const COLUMNS = 7, ROWS = 6;
 /** How long a player may think, and how long a finished match shows its result. */
 export const TURN_MS = 30_000, RESULT_MS = 5000;
 
+/** How long an invitation waits for an absent host, and then for the first move. The host may be in another app, sending the link. */
+export const INVITE_MS = 300_000;
+
+export const MAX_NAME_LENGTH = 30;
+
 /** The game's version. Raise it when a room's state or view changes shape. Saved rooms then pass through `migrate`, and pages reload. */
 export const VERSION = 1;
 
@@ -15,6 +20,7 @@ export type Game = {
   players: User[]; // a player's index is her seat
   columns: number[][]; // each column lists the seats of its discs, from the bottom
   moves: number;
+  byInvitation?: boolean;
   result?: string;
   lastCell?: number;
   winningCells?: number[];

@@ -2,40 +2,67 @@
 import { randomBytes } from "node:crypto";
 import { Room, call, caller, refuse } from "@trunkline/rooms";
 import { z } from "zod";
-import { type Player, type User, VERSION } from "./game.ts";
+import { type Player, type User, MAX_NAME_LENGTH, VERSION } from "./game.ts";
 import { Match } from "./match.ts";
 
-type Listing = { id: string; region: string; players: Player[] };
+/** A match is `reserved` while its free seat is for whoever has the invite link. */
+type Listing = { id: string; region: string; players: Player[]; reserved?: boolean };
 
 /** How often the lobby pairs waiting players across regions. */
 const PAIR_EVERY_MS = 5000;
 
 export class Lobby extends Room {
   version = VERSION;
-  state = { matches: [] as Listing[] };
+  state = { matches: [] as Listing[], newNames: {} as Record<string, string> };
 
-  view() { return this.state; }
+  view() {
+    const own = this.#ownMatch();
+    const matches = this.state.matches.filter((match) => !match.reserved || match.id === own?.id); // the ID is the invitation
+    return { matches, name: this.#player().name };
+  }
 
   join() {
     if (this.id) return refuse("only-one-lobby"); // each other ID would open another lobby
   }
 
-  /** Returns the ID of the user's match. A user without one joins a waiting player in the same region, or else opens a new match. */
+  leave() { delete this.state.newNames[this.user]; } // the user's next connection has the name in its login
+
+  /** Returns the ID of the user's match. It drops an unused invitation, and joins a player in the same region or opens a match. */
   find = call(() => {
     const own = this.#ownMatch();
-    if (own) return own.id;
+    if (own && !own.reserved) return own.id;
+    if (own) this.#cancel(own);
 
     const nearby = this.#waiting().find((match) => match.region === caller().region);
     return nearby ? this.#takeSeat(nearby, this.#player()) : this.#openMatch();
   });
 
-  /** Takes the free seat of a particular match. It refuses if there is no such seat, or if the user already has a match. */
+  /** Like `find`, but opens a match that only its link leads to. */
+  invite = call(() => {
+    const own = this.#ownMatch();
+    if (own?.reserved || own?.players.length === 2) return own.id;
+    if (own) this.#cancel(own);
+
+    return this.#openMatch({ reserved: true });
+  });
+
+  /** Takes the free seat of a particular match, unless the user already has an opponent. */
   sit = call(z.string(), (id) => {
-    const match = this.#listing(id);
-    const hasFreeSeat = match?.players.length === 1;
-    if (!hasFreeSeat || this.#ownMatch()) return refuse("no-seat");
+    const match = this.#listing(id), own = this.#ownMatch();
+    if (match?.players.length !== 1 || own?.id === id || own?.players.length === 2) return refuse("no-seat");
+    if (own) this.#cancel(own);
 
     this.#takeSeat(match, this.#player());
+  });
+
+  /** Shows a new nickname immediately. `this.userName` changes only when the client reconnects. */
+  rename = call(z.string().trim().min(1).max(MAX_NAME_LENGTH), (name) => {
+    this.state.newNames[this.user] = name;
+
+    const own = this.#ownMatch();
+    if (!own) return;
+    own.players.find(({ user }) => user === this.user)!.name = name;
+    this.post(Match, own.id).rename(this.#player());
   });
 
   /** Pairs the players who found nobody in their own region. The later one of each pair moves to the earlier one's match. */
@@ -45,12 +72,10 @@ export class Lobby extends Room {
       const [kept, cancelled] = waiting.splice(0, 2);
       const { user, name } = cancelled.players[0];
       this.#takeSeat(kept, { user, name });
-      this.unlist(cancelled.id);
-      this.post(Match, cancelled.id).cancel();
+      this.#cancel(cancelled);
     }
 
-    const unpaired = this.state.matches.filter(({ players }) => players.length === 1);
-    if (unpaired.length >= 2) this.alarmAt = Date.now() + PAIR_EVERY_MS; // a player who is away may come back
+    if (this.#unpaired().length >= 2) this.alarmAt = Date.now() + PAIR_EVERY_MS; // a player who is away may come back
   }
 
   // Matches post to `setOnline` when a player comes or goes, and to `unlist` when they end. Pages cannot reach these, as they are no calls.
@@ -63,28 +88,38 @@ export class Lobby extends Room {
     this.state.matches = this.state.matches.filter((match) => match.id !== id);
   }
 
-  #openMatch() {
+  #openMatch({ reserved = false } = {}) {
     const id = randomBytes(5).toString("hex");
     const { region } = caller();
-    this.state.matches.push({ id, region, players: [{ ...this.#player(), online: true }] });
-    this.post(Match, id, { region }).create(this.#player());
+    this.state.matches.push({ id, region, reserved, players: [{ ...this.#player(), online: true }] });
+    this.post(Match, id, { region }).create(this.#player(), reserved);
     this.alarmAt ??= Date.now() + PAIR_EVERY_MS;
     return id;
   }
 
   #takeSeat(match: Listing, player: User) {
     match.players.push({ ...player, online: true });
+    match.reserved = false;
     this.post(Match, match.id).start(player);
     return match.id;
   }
 
-  /** Returns the matches with only one player, who is online both there and in the lobby. */
+  #cancel({ id }: Listing) {
+    this.unlist(id);
+    this.post(Match, id).cancel();
+  }
+
+  #unpaired() {
+    return this.state.matches.filter(({ players, reserved }) => players.length === 1 && !reserved);
+  }
+
+  /** Returns the unpaired matches whose player is online both there and in the lobby. */
   #waiting() {
-    return this.state.matches.filter(({ players: [first, second] }) => !second && first.online && this.online.includes(first.user));
+    return this.#unpaired().filter(({ players: [first] }) => first.online && this.online.includes(first.user));
   }
 
   #player() {
-    return { user: this.user, name: this.userName };
+    return { user: this.user, name: this.state.newNames[this.user] ?? this.userName };
   }
 
   #listing(id: string) {

@@ -1,6 +1,6 @@
 import { Room, call, refuse } from "@trunkline/rooms";
 import { z } from "zod";
-import { type User, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
+import { type User, INVITE_MS, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
 import { Lobby } from "./lobby.ts";
 
 /** One game between two players. Everyone else who joins the room watches. */
@@ -28,7 +28,8 @@ export class Match extends Room {
   });
 
   // The lobby posts the first player to `create` and the second to `start`. Both restart the clock. A match exists only after `create`.
-  create(first: User) {
+  create(first: User, byInvitation = false) {
+    this.state.byInvitation = byInvitation;
     this.state.players.push(first);
     this.#restartClock();
   }
@@ -40,7 +41,12 @@ export class Match extends Room {
     this.#restartClock();
   }
 
-  cancel() { this.delete(); } // the lobby has moved the only player to another match
+  rename({ user, name }: User) {
+    const player = this.state.players.find((player) => player.user === user);
+    if (player) player.name = name;
+  }
+
+  cancel() { this.delete(); } // the only player has moved to another match
 
   join() { this.post(Lobby).setOnline(this.id, this.user, true); }
 
@@ -79,7 +85,10 @@ export class Match extends Room {
     this.post(Lobby).unlist(this.id);
   }
 
-  #restartClock() { this.alarmAt = Date.now() + TURN_MS; }
+  #restartClock() {
+    const { byInvitation, moves } = this.state;
+    this.alarmAt = Date.now() + (byInvitation && moves === 0 ? INVITE_MS : TURN_MS);
+  }
 
   /** Returns the user's seat, or -1 for a spectator. */
   #seat() { return this.state.players.findIndex(({ user }) => user === this.user); }

@@ -28,6 +28,30 @@ test("two players meet, and play their match to its end through a crash", async 
   assert.deepEqual(ann.lobby().state?.matches, []);
 });
 
+test("only a friend with the link gets an invited seat", async (t) => {
+  const game = await startGame(t, rooms);
+  const id = await game.as("ann").lobby().invite();
+
+  const stranger = game.as("eve").lobby();
+  assert.deepEqual((await stranger.joined).matches, []);
+  assert.notEqual(await stranger.find(), id);
+
+  await game.as("bob").lobby().sit(id);
+  await game.awaitPosts();
+  assert.equal((await game.as("bob").match(id).joined).seat, 1);
+});
+
+test("a player keeps her seat under a new nickname", async (t) => {
+  const game = await startGame(t, rooms);
+  const ann = game.as("ann");
+  const id = await ann.lobby().find();
+
+  await ann.lobby().rename("Annie");
+  await game.awaitPosts();
+  const { players, seat } = await ann.match(id).joined;
+  assert.equal(players[seat].name, "Annie");
+});
+
 test("a player gets an opponent in the same region, and their match opens there", async (t) => {
   const game = await startGame(t, rooms);
   const far = await game.as("ann", { region: "fra" }).lobby().find();

@@ -1,7 +1,8 @@
 import { useRoom } from "@trunkline/rooms/react";
-import { useEffect, useSyncExternalStore } from "react";
+import { useSyncExternalStore } from "react";
 import { game, showFailure } from "./connection.ts";
 import { Match, Players } from "./Match.tsx";
+import { Nickname } from "./Nickname.tsx";
 import { Notice } from "./Notice.tsx";
 
 function onHashChange(notify: () => void) {
@@ -12,45 +13,40 @@ function onHashChange(notify: () => void) {
 /** Returns the match's ID from the hash of the page's URL, or "" if there is none. */
 const matchInAddress = () => location.hash.match(/^#(\w{10})$/)?.[1] ?? "";
 
-/** Shows the lobby's list and a button that finds a match, beside the match in the URL. A user without a match takes its free seat. */
+const goTo = (id: string) => location.assign(`#${id}`);
+
+/** Shows the lobby beside the match in the URL. */
 export function App() {
   const id = useSyncExternalStore(onHashChange, matchInAddress);
-  const { state, status, waiting, error, find, sit } = useRoom(game.lobby);
+  const { state, status, waiting, error, find, invite } = useRoom(game.lobby);
 
   const matches = status === "outdated" ? undefined : state?.matches;
   const own = matches?.find(({ players }) => players.some(({ user }) => user === game.user));
-  const shown = matches?.find((match) => match.id === id);
+  const hasOpponent = own?.players.length === 2;
 
-  // A link to a match is an invitation, so a visitor without a match takes its free seat.
-  const wantsSeat = !own && shown?.players.length === 1;
-  useEffect(() => {
-    if (wantsSeat) sit(id).catch(showFailure);
-  }, [wantsSeat, id, sit]);
-
-  // The lobby may move a waiting player to a match in another region, and then unlists the match in the URL.
-  const movedTo = id && !shown ? own?.id : undefined;
-  useEffect(() => {
-    if (movedTo) location.replace(`#${movedTo}`);
-  }, [movedTo]);
-
-  const goToMatch = () => find().then((found) => location.assign(`#${found}`), showFailure);
-  const findButton = (label: string) => <button className="find" disabled={status !== "connected"} onClick={goToMatch}>{label}</button>;
+  const button = (label: string, getMatch: () => Promise<string>) =>
+    <button className="find" disabled={status !== "connected"} onClick={() => getMatch().then(goTo, showFailure)}>{label}</button>;
 
   function actionFor(match: NonNullable<typeof own>) {
     if (match === own) return "Your match";
-    return !own && match.players.length < 2 ? "Join" : "Watch";
+    return !hasOpponent && match.players.length < 2 ? "Join" : "Watch";
   }
 
   return <>
     <nav>
       <h1>Four in a row</h1>
-      {(!own || own !== shown) && findButton(own ? "Back to my match" : "Find me a match")}
+      {state && <Nickname key={state.name} name={state.name} />}
+      {own && own.id !== id && button("Back to my match", async () => own.id)}
+      {(!own || own.reserved) && button("Find me a match", find)}
+      {!hasOpponent && !own?.reserved && button("Invite a friend", invite)}
       <small>{matches && !waiting ? `Matches: ${matches.length}` : <Notice status={status} waiting={waiting} error={error} />}</small>
-      {matches?.map((match) => <a key={match.id} href={`#${match.id}`} aria-current={match === shown}>
+      {matches?.map((match) => <a key={match.id} href={`#${match.id}`} aria-current={match.id === id}>
         <Players players={match.players} />
         <small>{actionFor(match)}</small>
       </a>)}
     </nav>
-    {id && <main><Match key={id} id={id} playAgain={!own && findButton("Play again")} /></main>}
+    {id && <main>
+      <Match key={id} id={id} ownId={own?.id} maySit={!hasOpponent} playAgain={!own && button("Play again", find)} />
+    </main>}
   </>;
 }

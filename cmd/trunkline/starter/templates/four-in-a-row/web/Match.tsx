@@ -3,6 +3,7 @@ import { useRoom } from "@trunkline/rooms/react";
 import { type ReactNode, useEffect, useState } from "react";
 import { type Player, ROWS, cell, turnOf } from "../server/game.ts";
 import { game, showFailure } from "./connection.ts";
+import { InviteLink } from "./InviteLink.tsx";
 import { Notice } from "./Notice.tsx";
 
 export function Players({ players }: { players: readonly Player[] }) {
@@ -50,7 +51,9 @@ function onMoveFailed(error: unknown) {
   showFailure(error);
 }
 
-export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
+type MatchProps = { id: string; ownId?: string; maySit: boolean; playAgain: ReactNode };
+
+export function Match({ id, ownId, maySit, playAgain }: MatchProps) {
   const { state, status, waiting, error, drop } = useRoom(game.match, id);
   useEffect(() => {
     scrollTo(0, 0);
@@ -58,6 +61,18 @@ export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
     // A reload may have lost the last move, so the page repeats it. The match refuses a move that it already has.
     if (history.state?.move) drop(history.state.move).catch(onMoveFailed);
   }, [drop]);
+
+  // A link to a match is an invitation, so a visitor takes its free seat.
+  const { sit } = useRoom(game.lobby);
+  const wantsSeat = maySit && status === "connected" && state?.seat === -1 && state.players.length === 1 && !state.result;
+  useEffect(() => {
+    if (wantsSeat) sit(id).catch(showFailure);
+  }, [wantsSeat, id, sit]);
+
+  // The lobby may move a waiting player to a match in another region, and then deletes this one.
+  useEffect(() => {
+    if (isRefusal(error) && ownId && ownId !== id) location.replace(`#${ownId}`);
+  }, [error, ownId, id]);
 
   if (!state || status === "outdated") return <h2><Notice status={status} waiting={waiting} error={error} /></h2>;
 
@@ -67,13 +82,13 @@ export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
     drop(move).catch(onMoveFailed);
   };
 
-  const { players, seat, result, timeLeft } = state;
+  const { players, seat, result, timeLeft, byInvitation } = state;
   const turn = turnOf(state);
   const running = players.length === 2 && !result;
   const myTurn = running && turn === seat && status !== "closed";
 
   function title() {
-    if (waiting || status === "reconnecting") return <Notice status={status} waiting={waiting} error={error} />;
+    if (waiting || status === "reconnecting" || (error && !result)) return <Notice status={status} waiting={waiting} error={error} />;
     if (!running) return result ?? "Waiting for an opponent";
     return myTurn ? "Your turn" : `${players[turn].name}'s turn`;
   }
@@ -81,7 +96,7 @@ export function Match({ id, playAgain }: { id: string; playAgain: ReactNode }) {
   function clockOrNextStep() {
     if (running) return <Clock key={`${turn} ${timeLeft}`} seat={turn} timeLeft={timeLeft} />; // a new key restarts the clock
     if (seat < 0) return null; // a spectator has nothing to do
-    return result ? playAgain : <small>To invite a friend, share this address.</small>;
+    return result ? playAgain : byInvitation && <InviteLink />;
   }
 
   return <>

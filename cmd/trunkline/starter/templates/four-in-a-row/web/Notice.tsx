@@ -21,6 +21,6 @@ export function Notice({ status, waiting, error }: Omit<Snapshot<unknown>, "stat
   }, [status]);
 
   if (status === "outdated") return "Updating the game…";
-  if (isRefusal(error)) return "This match is over";
+  if (isRefusal(error)) return "This match is over, or the link is wrong";
   return error?.message ?? explainWait(waiting) ?? (status === "connecting" ? "Connecting…" : "Waiting for the server…");
 }

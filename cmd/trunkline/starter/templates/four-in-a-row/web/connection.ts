@@ -1,15 +1,20 @@
+import { login } from "@trunkline/client";
 import { auto } from "@trunkline/client/auto";
 import { CallError, connect, isRefusal } from "@trunkline/rooms/client";
 import { VERSION } from "../server/game.ts";
 import type { rooms } from "../server/rooms.ts";
 import { settings } from "./settings.ts";
 
-export const game = await connect<typeof rooms>({
+const guest = {
   app: settings.app,
   nodes: auto(settings.nodes as string), // the nearest node of the cluster
-  version: VERSION,
-  remember: import.meta.env.DEV ? "tab" : true, // while you develop, each window is another player
-});
+  remember: import.meta.env.DEV ? "tab" as const : true, // while you develop, each window is another player
+};
+
+export const game = await connect<typeof rooms>({ ...guest, version: VERSION });
+
+/** Saves a nickname in the guest's login, which the browser remembers. The user ID stays the same. */
+export const saveNickname = (nickname: string) => login({ ...guest, nickname });
 
 /** Tells the player that a call has failed or timed out. A refusal needs no message, because the room's view already shows why. */
 export function showFailure(error: unknown) {

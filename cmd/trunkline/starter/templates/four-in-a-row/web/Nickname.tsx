@@ -1,0 +1,20 @@
+import { useRoom } from "@trunkline/rooms/react";
+import type { SyntheticEvent } from "react";
+import { MAX_NAME_LENGTH } from "../server/game.ts";
+import { game, saveNickname, showFailure } from "./connection.ts";
+
+/** Lets the player replace the name that every new guest gets. */
+export function Nickname({ name }: { name: string }) {
+  const { rename } = useRoom(game.lobby);
+
+  function submit(event: SyntheticEvent<HTMLFormElement>) {
+    event.preventDefault();
+    const nickname = event.currentTarget.nickname.value.trim();
+    saveNickname(nickname).then(() => rename(nickname)).catch(showFailure);
+  }
+
+  return <form className="field" onSubmit={submit}>
+    <input name="nickname" aria-label="Your nickname" defaultValue={name} required pattern=".*\S.*" maxLength={MAX_NAME_LENGTH} />
+    <button>Rename</button>
+  </form>;
+}

@@ -1,0 +1,69 @@
+//go:build e2e
+
+package browser
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+// checkInvitation needs a lobby that lists one running match.
+func checkInvitation(t *testing.T, browser *harness.Browser, url string) {
+	const markup = `<img src=x> & "Ann"`
+	host, stranger := browser.OpenStarter(t, url), browser.OpenStarter(t, url)
+	host.Submit("nav input", markup)
+	host.WaitUntil(`$("nav input").defaultValue.startsWith("<img")`)
+	host.Click("nav button", "Invite a friend")
+	link := host.WaitUntil(`$("main input").value`)
+	checkCopying(host, link)
+	host.Reload()
+	host.WaitText("main .seat0", markup+" (you)")
+
+	stranger.Click("nav button", "Find me a match")
+	stranger.WaitText("h2", "Waiting for an opponent")
+	stranger.WaitText("nav", "Matches: 2")
+
+	friend := browser.OpenStarter(t, link)
+	friend.WaitText("main .seat1", "(you)")
+	friend.WaitText("h2", markup+"'s turn")
+	friend.WaitUntil(`!$("img")`)
+	host.Drop(0, 0)
+
+	friend.Submit("nav input", "Bob")
+	host.WaitText("main .seat1", "Bob")
+	stranger.WaitText("nav .seat1", "Bob")
+	friend.Reload()
+	friend.Drop(1, 1)
+
+	// A third visitor watches, and keeps the match in which she waits.
+	stranger.WaitUntil(fmt.Sprintf(`location.href = %q`, link))
+	stranger.WaitDiscs(2)
+	stranger.WaitUntil(`!$("main .you")`)
+	stranger.WaitText("nav button", "Back to my match")
+
+	// The lobby drops a new name when its user leaves, so only the login can bring it back.
+	friend.WaitUntil(`location.replace("/web/style.css"), true`) // other navigations leave the page connected in the back/forward cache
+	host.WaitText("main .seat1", "(away)")
+	friend.Call("Page.navigate", harness.Params{"url": link}, nil)
+	friend.WaitUntil(`$("nav input").value === "Bob"`)
+	friend.WaitText("main .seat1", "Bob (you)")
+}
+
+// checkCopying copies the link with the Clipboard API, without permission for it, and without the API, as on plain HTTP.
+func checkCopying(host harness.StarterWindow, link string) {
+	host.Call("Browser.grantPermissions", harness.Params{"permissions": []string{"clipboardReadWrite", "clipboardSanitizedWrite"}}, nil)
+	host.Call("Emulation.setFocusEmulationEnabled", harness.Params{"enabled": true}, nil)
+	host.WaitUntil(`globalThis.clipboard = navigator.clipboard`)
+	for _, api := range []string{"clipboard", `{ writeText: () => Promise.reject(new Error("denied")) }`, "undefined"} {
+		script := `clipboard.writeText("").then(() => {
+			globalThis.copied = "";
+			Object.defineProperty(navigator, "clipboard", { value: ` + api + `, configurable: true });
+			document.querySelector("main .field button").click();
+		})`
+		host.Call("Runtime.evaluate", harness.Params{"expression": script, "userGesture": true, "awaitPromise": true}, nil)
+		host.WaitUntil(fmt.Sprintf(`clipboard.readText().then((text) => globalThis.copied = text), globalThis.copied === %q`, link))
+		host.WaitText("main button", "Copied")
+	}
+}
