@@ -5,7 +5,9 @@
 export { auto } from "./client/auto.js";
 export { Message, RoomError, connect, createRoom, login, logout } from "./client/client.js";
 export * from "./backend/backend.js";
+export * from "./rooms/server/rooms.js";
+export { Room, serve } from "./backend/backend.js"; // `export *` omits a name that two modules have
 
-throw new Error('This package is the whole repository of Trunkline. Import "@trunkline/client" or "@trunkline/backend", '
-  + 'or "@trunkline/rooms" for typed rooms. '
+throw new Error('This package is the whole repository of Trunkline. '
+  + 'Import "@trunkline/client", "@trunkline/backend" or "@trunkline/rooms". '
   + "To get them, uninstall it and run `npm install GIT-URL`, with no name before the URL and no `#path:` after it.");
