@@ -164,18 +164,19 @@ func (p project) installFromGit(text string) {
 	for _, install := range []string{installPage(p.t, text), "npm ci"} {
 		p.run(install)
 		p.run("npm ls --all") // fails if the root's package.json lacks a dependency of typed rooms, or has another version
-		p.run(`test "$(find node_modules -name backend.js -o -path '*/client/client.js' | wc -l)" -eq 2`)
+		p.run(`test "$(find node_modules -path '*/backend/backend.js' -o -path '*/client/client.js' | wc -l)" -eq 2`)
 		p.checkRooms()
 	}
 }
 
-// checkRooms loads the entries of typed rooms that need no React, and checks the types of a backend and a page.
+// checkRooms loads the entries of typed rooms that need no React, and checks the types of a backend, its clients and a test.
 func (p project) checkRooms() {
 	p.write("entries.mjs", `import { readFileSync } from "node:fs";
 		const { exports } = JSON.parse(readFileSync("node_modules/@trunkline/rooms/package.json", "utf8"));
 		for (const entry of Object.keys(exports)) if (entry !== "./react") await import("@trunkline/rooms" + entry.slice(1));`)
 	p.run("node entries.mjs")
 	p.checkTypes("rooms.mts")
+	p.checkTypes("kit.mts")
 }
 
 // checkTypedCall runs a typed room in the test kit, on the given binary.

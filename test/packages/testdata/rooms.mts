@@ -3,12 +3,13 @@
 import { Room, call, serve } from "@trunkline/rooms";
 import { connect } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
-import type { startGame } from "@trunkline/rooms/testing";
+import { connectServer } from "@trunkline/rooms/server";
 
 class Counter extends Room {
   state = { count: 0 };
   view() { return this.state; }
   add = call(() => ++this.state.count);
+  reset(count: number) { return this.state.count = count; }
 }
 const rooms = { counter: Counter };
 await serve(rooms).ready;
@@ -20,6 +21,7 @@ game.counter().subtract(count);
 // @ts-expect-error
 console.log(useRoom(game.counter).state?.total);
 
-declare const kit: Awaited<ReturnType<typeof startGame<typeof rooms>>>;
+const server = connectServer<typeof rooms>();
+await server.counter().reset(count) satisfies number;
 // @ts-expect-error
-kit.as("ann").counter().subtract(count);
+server.counter().reset("0");

@@ -1,0 +1,18 @@
+// Uses the test kit as a strict TypeScript project would. The kit's types need `BodyInit`, which only the DOM library declares.
+/// <reference lib="dom" />
+
+import { test } from "node:test";
+import { Room, call } from "@trunkline/rooms";
+import { startGame } from "@trunkline/rooms/testing";
+
+class Counter extends Room {
+  state = { count: 0 };
+  add = call(() => ++this.state.count);
+}
+
+test("the calls have types", async (t) => {
+  const counter = (await startGame(t, { counter: Counter })).as("ann").counter();
+  const count: number = await counter.add();
+  // @ts-expect-error
+  counter.subtract(count);
+});
