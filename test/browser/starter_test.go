@@ -47,6 +47,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	}
 
 	first := ann.Pair(bob)
+	project.checkInspection(first)
 	ann.Drop(0, 0)
 	bob.Drop(1, 1)
 	project.checkHotReloads(ann, bob)
@@ -152,6 +153,13 @@ func (p *starterProject) checkCloneWithoutProgram() {
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "install Trunkline") {
 		p.t.Errorf("without the program, the script ended with %v and printed:\n%s", err, out)
 	}
+}
+
+func (p *starterProject) checkInspection(match string) {
+	p.run("node", "--input-type=module", "-e", fmt.Sprintf(`import assert from "node:assert/strict";
+		import { fetchRoom } from "@trunkline/backend";
+		const response = await fetchRoom({ url: "http://%s:8080", secret: "dev-secret" }, "lobby", "/inspect");
+		assert.equal((await response.json()).state?.matches[0].id, %q);`, p.ip, match))
 }
 
 // checkDebugger also restarts the backend, which must get the debugger's port again.

@@ -34,6 +34,7 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	ann, bob := browser.OpenStarter(t, hosts[0].url), browser.OpenStarter(t, hosts[1].url)
 	match := ann.Pair(bob)
 	checkFitsPhone(bob)
+	site.checkInspectionIsOff()
 	ann.Drop(0, 0)
 	bob.Drop(1, 1)
 
@@ -140,6 +141,13 @@ func (s *site) startBackend(release string) *harness.Process {
 	server := s.game
 	server.env = append(strings.Fields(s.backendVariables), server.env...)
 	return server.start("backend", "node "+filepath.Join(release, "main.mjs"))
+}
+
+func (s *site) checkInspectionIsOff() {
+	s.game.run(s.backendVariables + ` node --input-type=module -e 'import assert from "node:assert/strict";
+		import { fetchRoom } from "@trunkline/backend";
+		const response = await fetchRoom({ url: process.env.NODE_URL, secret: process.env.APP_SECRET }, "lobby", "/inspect");
+		assert.equal((await response.json()).error, "disabled");'`)
 }
 
 // staticHost serves a release's page.

@@ -9,7 +9,7 @@ import (
 )
 
 func TestTemplatesStayShort(t *testing.T) {
-	for template, limit := range map[Template]int{FourInARow: 547, Shooter: 1271} {
+	for template, limit := range map[Template]int{FourInARow: 547, Shooter: 1272} {
 		if lines := countLines(t, folder(string(template))); lines == 0 || lines > limit {
 			t.Errorf("%s has %d lines, want at most %d", template, lines, limit)
 		}

@@ -29,6 +29,7 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => p
 const ports = await awaitPorts();
 const nodeUrl = `http://${ports.client[0]}`;
 Object.assign(process.env, { NODE_URL: nodeUrl, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
+process.env.INSPECT ??= "1"; // lets the console and `trunkline rooms` read and edit your rooms
 delete process.env.DATABASE_URL; // that database may belong to the deployed game
 
 const vite = await startVite();
