@@ -79,7 +79,10 @@ $(OPENSTACK):
 $(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
 	go build -C test/terraform/testdata/hcloud -o $@ .
 
-npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgres examples/socketio examples/ws examples/yjs) ## install the locked npm packages
+npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgres examples/socketio examples/story examples/ws examples/yjs) ## install the locked npm packages
+
+# npm copies the SDKs into this example, so it must install again after they change.
+examples/story/node_modules/.package-lock.json: $(shell find $(JS)/backend $(JS)/client $(JS)/rooms -type f)
 
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund --ignore-scripts
