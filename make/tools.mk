@@ -82,7 +82,9 @@ $(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
 npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgres examples/socketio examples/story examples/ws examples/yjs) ## install the locked npm packages
 
 # npm copies the SDKs into this example, so it must install again after they change.
-examples/story/node_modules/.package-lock.json: $(shell find $(JS)/backend $(JS)/client $(JS)/rooms -type f)
+examples/story/node_modules/.package-lock.json: examples/story/package.json $(shell find $(JS)/backend $(JS)/client $(JS)/rooms -type f)
+	cd examples/story && rm -rf node_modules/@trunkline && npm install --prefer-offline --no-audit --no-fund --ignore-scripts
+	touch $@
 
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund --ignore-scripts

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 start_node
 cd examples/story
-[ -d node_modules ] || npm ci --no-audit --no-fund --ignore-scripts
+[ -d node_modules ] || npm install --no-audit --no-fund --ignore-scripts
 
 # These secrets are public, so use them only on your own machine.
 export APP_SECRET=dev-secret SESSION_SECRET=dev-session-secret WEBHOOK_SECRET=dev-webhook-secret

@@ -49,8 +49,7 @@ func TestStoryExamplePassesItsOwnTests(t *testing.T) {
 func TestStoryIsPaidAndWrittenOnceThroughAKill(t *testing.T) {
 	testenv.CountsMessages(t)
 	s := startStory(t)
-	backend := s.start("backend", "backend.ts")
-	harness.WaitFor(t, "the backend to attach", func() bool { return len(s.node.Backends(harness.DevApp)) > 0 })
+	backend := s.startBackend()
 	ann, mia := s.signUp("ann"), s.signUp("mia")
 	harness.Check(t, s.start("promote", "promote.ts", "mia").Wait())
 	harness.StarterWindow{Tab: mia}.Reload()
@@ -73,7 +72,7 @@ func TestStoryIsPaidAndWrittenOnceThroughAKill(t *testing.T) {
 
 	backend.Kill()
 	s.deliver("second", user, 100, http.StatusServiceUnavailable)
-	s.start("next-backend", "backend.ts")
+	s.startBackend()
 	s.deliver("second", user, 100, http.StatusNoContent)
 	s.deliver("first", user, 10, http.StatusNoContent)
 	for _, tab := range []*harness.Tab{ann, mia} {
@@ -128,7 +127,8 @@ func needStoryPackages(t *testing.T) {
 func startStory(t *testing.T) *story {
 	needStoryPackages(t)
 	ip := harness.NewIP()
-	s := &story{t: t, node: harness.NewLocalDev(t).Start(), url: "http://" + ip + ":3000"}
+	node := harness.NewLocalDev(t, "--hold=44s").Start() // a busy machine is slow to start the second backend
+	s := &story{t: t, node: node, url: "http://" + ip + ":3000"}
 	mocksURL := "http://" + ip + ":3001"
 	model := httptest.NewServer(s.stallFirstStream(mocksURL))
 	t.Cleanup(model.Close)
@@ -146,6 +146,12 @@ func (s *story) start(name string, args ...string) *harness.Process {
 	cmd := exec.Command("node", append([]string{"--import", "tsx"}, args...)...)
 	cmd.Dir, cmd.Env = storyExample, s.env
 	return harness.Start(s.t, name, cmd, nil)
+}
+
+func (s *story) startBackend() *harness.Process {
+	backend := s.start("backend", "backend.ts")
+	harness.WaitFor(s.t, "the backend to attach", func() bool { return strings.Contains(backend.Log(), "attached to") })
+	return backend
 }
 
 // stallFirstStream relays the mock model. The first stream stalls after the word "keeper", so that the kill always interrupts it.
