@@ -1,5 +1,4 @@
 import { createHmac, timingSafeEqual } from "node:crypto";
-import { AlreadyAppliedError } from "@trunkline/rooms/server";
 import { type Request, Router, raw } from "express";
 import { z } from "zod";
 import { sessionOf } from "./accounts.ts";
@@ -31,11 +30,7 @@ export function payments(server: Server, { PROVIDER_URL, WEBHOOK_SECRET }: Setti
     if (notice.type !== "order.paid") return response.sendStatus(204);
 
     const { order } = Payment.parse(notice);
-    try {
-      await server.board("", { key: order.id }).credit(order.user, order.credits);
-    } catch (error) {
-      if (!(error instanceof AlreadyAppliedError)) throw error;
-    }
+    await server.board("", { key: order.id }).credit(order.user, order.credits);
     response.sendStatus(204);
   });
 

@@ -57,6 +57,14 @@ test("a server gets a method's result or refusal, and players see the change but
   assert.deepEqual([ann.state, (await game.stored("bag:ann")).state], [{ coins: 5 }, { coins: 5 }]);
 });
 
+test("a call without a key or an effect leaves no receipt, so its result is not stored", async (t) => {
+  const game = await start(t, { bag: Bag });
+  await game.server.bag("ann").large();
+  await assert.rejects(game.server.bag("ann").credit(-1), { code: "overdrawn" });
+  const { typedRoom, serverCalls } = await game.stored("bag:ann");
+  assert.deepEqual([typedRoom, serverCalls], [1, undefined]);
+});
+
 test("a repeated key returns the first result or refusal, also after a crash, and belongs to one method and its arguments", async (t) => {
   const game = await start(t, { bag: Bag }), bag = (key) => game.server.bag("ann", { key });
   await assert.rejects(bag("early").credit(-1), { code: "overdrawn" });

@@ -1,5 +1,4 @@
-// Uses the test kit as a strict TypeScript project would. The kit's types need `BodyInit`, which only the DOM library declares.
-/// <reference lib="dom" />
+// Uses the test kit as a strict TypeScript project would.
 
 import { test } from "node:test";
 import { Room, call } from "@trunkline/rooms";

@@ -204,7 +204,7 @@ export class TestApp {
     return player;
   }
 
-  /** Creates a room as a user, and returns its ID. @param {User} user @param {BodyInit} [data] for the handler `create` @returns {Promise<string>} */
+  /** Creates a room as a user, and returns its ID. @param {User} user @param {RequestInit["body"]} [data] for the handler `create` @returns {Promise<string>} */
   async create(user, data = "") {
     const { url, secret } = this.access;
     const request = { method: "POST", headers: { authorization: this.#token(user) }, body: data };

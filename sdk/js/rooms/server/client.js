@@ -134,7 +134,8 @@ class Client {
     } catch (error) {
       const cause = /** @type {Error & { code?: string, cause?: Error & { code?: string } }} */ (error), { code = "", message } = cause.cause ?? cause;
       if (!cause.cause && !code && (cause instanceof TypeError || cause instanceof RangeError)) throw error; // such as a name that is too long
-      result = { problem: `${url}: ${message || code}`, mayHaveRun: !UNSENT.includes(code), cause };
+      const why = cause.name === "TimeoutError" ? "no response in time; check that the app has a backend, with `trunkline rooms why`" : message || code;
+      result = { problem: `${url}: ${why}`, mayHaveRun: !UNSENT.includes(code), cause };
     }
     if ("problem" in result && this.#nodes[0] === url) this.#nodes.push(...this.#nodes.splice(0, 1));
     return result;

@@ -46,6 +46,8 @@ export const isCopy = (room) => room.epoch === 0n;
 export class Host {
   /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
   hasReadSessions = false;
+  /** Counts the functions that have had any effect. */
+  effects = 0;
   rateLimits = new RateLimits();
   #timeout;
   #hasReportedLateUse = false;
@@ -245,7 +247,9 @@ export class Host {
     this.isUsed = true;
 
     const showsChange = state !== before.state || run.online !== before.online || movesAlarm || record.phase !== before.phase;
-    if (showsChange || run.events.length || run.posts.length) this.publish({ events: run.events });
+    const publishes = showsChange || run.events.length || run.posts.length;
+    if (publishes || changesTasks) this.effects++;
+    if (publishes) this.publish({ events: run.events });
     if (changesTasks) this.tasks.advance();
     for (const { user, code } of run.kicks) this.presence.kick(user, code);
   }

@@ -47,9 +47,10 @@ export async function runServerCall(host, call) {
     return host.instance.method(method)(.../** @type {unknown[]} */ (copyJSON(args, "args")));
   };
   try {
-    const outcome = await host.runIfPresent({ name: method, action, returns: true });
+    const { effects } = host, outcome = await host.runIfPresent({ name: method, action, returns: true });
     if (!hasRun || record.phase === "missing") return { status: STATUS_OF_ABSENCE, reply: outcome };
-    record.receipts.add(call, method, args, outcome);
+    // A call without effect may simply run again, unless its caller has a key or an earlier attempt may still be in transit.
+    if (host.effects > effects || call.key !== undefined || unknownFor) record.receipts.add(call, method, args, outcome);
     await presence.admitWaiting();
     return { status: 200, reply: outcome };
   } catch (error) {

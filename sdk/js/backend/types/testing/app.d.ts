@@ -118,8 +118,8 @@ export declare class TestApp<RoomData = any> {
     join(room: string, user: User, options?: {
         region?: string;
     }): Promise<Player>;
-    /** Creates a room as a user, and returns its ID. @param {User} user @param {BodyInit} [data] for the handler `create` @returns {Promise<string>} */
-    create(user: User, data?: BodyInit): Promise<string>;
+    /** Creates a room as a user, and returns its ID. @param {User} user @param {RequestInit["body"]} [data] for the handler `create` @returns {Promise<string>} */
+    create(user: User, data?: RequestInit["body"]): Promise<string>;
     /**
      * Sends an HTTP request to a room, as `user` if that is given, and returns the response. It follows no redirect. Without `user`, the
      * handler sees `caller.server`.

@@ -68,6 +68,8 @@ export declare class Host {
     publisher: Publisher;
     /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
     hasReadSessions: boolean;
+    /** Counts the functions that have had any effect. */
+    effects: number;
     rateLimits: RateLimits;
     /**
      * Creates a room's object and its parts from the saved content. It throws if the room cannot be loaded.
