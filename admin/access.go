@@ -125,13 +125,15 @@ func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
 
 // checkRoute returns an error unless the caller may use the route. The admin token opens every route, and an operator's login cookie
 // mainly the reading ones. An app may use only Config.AppRoutes, the live stream and, unless it is logged in, the login codes, so a new
-// route is closed to apps. A share link may only read the live stream and Config.AppRoutes.
+// route is closed to apps. A share link may only read the live stream and Config.AppRoutes, except for the inspector.
 func (s *Server) checkRoute(caller Caller, route string) error {
 	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
 	isAppRoute := slices.Contains(s.cfg.AppRoutes, route)
 	isOpenToShares := route == routeLive || isRead && isAppRoute
 
 	switch {
+	case caller.ReadOnly && route == routeInspect:
+		return forbidden.Errorf("authorize request: a share link cannot see a room's state; use the app's secret or the admin token")
 	case caller.ReadOnly && !isOpenToShares:
 		return forbidden.Errorf("authorize request: a share link can only read its app; use the app's secret or the admin token")
 	case route == routeLive, isAppRoute, route == routeCodes && !caller.LoggedIn:

@@ -80,8 +80,8 @@ func Decode(r *http.Request, v any) error {
 	if err == nil {
 		err = decodeStrictly(body, v)
 	}
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return Code{http.StatusRequestEntityTooLarge, "too_big"}.Errorf("request body exceeds the fixed limit of %d bytes", maxBodyBytes)
+	if tooBig, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return TooBig.Errorf("request body exceeds the fixed limit of %d bytes", tooBig.Limit)
 	}
 	if err != nil {
 		return BadRequest.Errorf("invalid request body: %v", err)
@@ -113,6 +113,7 @@ func (s *Server) endpointHandler(endpoint Endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := endpoint(r)
 		table, hasCSV := result.(csvResult)
+		verbatim, isVerbatim := result.(Verbatim)
 		switch created, isCreated := result.(Created); {
 		case err != nil:
 			s.writeError(w, r, err)
@@ -120,6 +121,9 @@ func (s *Server) endpointHandler(endpoint Endpoint) http.HandlerFunc {
 			w.WriteHeader(http.StatusNoContent)
 		case isCreated:
 			writeJSON(w, http.StatusCreated, created.Result)
+		case isVerbatim:
+			w.Header().Set("Content-Type", "application/json")
+			_, _ = w.Write(verbatim)
 		case hasCSV:
 			s.writeCSVOrJSON(w, r, table)
 		default:

@@ -27,7 +27,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	defer s.protectConn(authorized)()
-	authorized.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	limit := int64(maxBodyBytes)
+	if r.Method == http.MethodPost && s.routeOf(r) == routeOperate {
+		limit = MaxInspectBytes
+	}
+	authorized.Body = http.MaxBytesReader(w, r.Body, limit)
 	s.mux.ServeHTTP(w, authorized)
 }
 

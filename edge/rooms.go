@@ -84,6 +84,24 @@ func (r *Router) Ask(ctx context.Context, app wire.AppID, id wire.RoomID, head w
 	return r.rooms.Ask(ctx, room.Key{App: app, ID: id}, head)
 }
 
+// Fetch sends an HTTP request to a room as a server caller, and returns the room's response or the node's own. It loads the room if
+// necessary. It fails if ctx is done, and with room.ErrFetchTooBig for a body above maxResponse. The caller must limit its concurrency.
+func (r *Router) Fetch(ctx context.Context, app wire.AppID, q *wire.FetchRequest, maxResponse int) (room.Answer, error) {
+	fetch, problem := room.NewFetch(app, q)
+	if problem != nil {
+		return room.Answer{}, errors.New(problem.Message)
+	}
+	fetch.MaxResponse = maxResponse
+	response, err := r.rooms.Fetch(ctx, fetch, func(int) bool { return true })
+	if err != nil {
+		return room.Answer{}, err
+	}
+
+	var head wire.ResponseHead
+	body, err := head.Cut(response)
+	return room.Answer{Status: int(head.Status), Body: body}, err
+}
+
 // ReportedAlarm returns the alarm time that a room has reported to this node, in Unix milliseconds, where 0 means no alarm. It returns nil
 // if the room has reported nothing.
 func (r *Router) ReportedAlarm(app wire.AppID, id wire.RoomID) *int64 {

@@ -26,6 +26,8 @@ var appRoutes = []string{
 	"DELETE /v1/rooms/{room}",
 	"GET /v1/rooms/{room}/why",
 	"POST /v1/rooms/{room}/retry",
+	"GET /v1/rooms/{room}/inspect",
+	"POST /v1/rooms/{room}/inspect",
 	"GET /v1/rooms/{room}/sessions",
 	"DELETE /v1/rooms/{room}/sessions",
 	"DELETE /v1/rooms/{room}/sessions/{id}",
@@ -144,7 +146,8 @@ func credentialsOf(t *testing.T, n *node, operator *admin.Client, app harness.Ap
 
 func isOpenTo(credential, route string) bool {
 	open := slices.Contains(appRoutes, route) || route == "GET /v1/live" || route == "POST /v1/console/codes" && credential == "secret"
-	return open && (strings.HasPrefix(route, "GET ") || !strings.HasPrefix(credential, "share"))
+	isOpenToShares := strings.HasPrefix(route, "GET ") && !strings.HasSuffix(route, "/inspect")
+	return open && (isOpenToShares || !strings.HasPrefix(credential, "share"))
 }
 
 func TestAppSecretOpensOnlyItsOwnApp(t *testing.T) {
@@ -170,6 +173,9 @@ func TestAppSecretOpensOnlyItsOwnApp(t *testing.T) {
 			for _, query := range []string{"?format=json", "?format=csv"} {
 				if isOpenTo(name, route) && strings.HasPrefix(route, "GET ") {
 					checks.Go(func() { checkReads(t, n, fillRoute(route, own.ID, v.session)+query, header, v, false) })
+					if strings.HasSuffix(route, "/inspect") {
+						continue // it would wait for a backend of the idle app, which then counts that demand
+					}
 					checks.Go(func() { checkReads(t, n, fillRoute(route, idle.ID, v.session)+query, idleCredentials[name], v, true) })
 				}
 			}

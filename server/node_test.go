@@ -40,7 +40,12 @@ func startNode(t *testing.T) (*node, *admin.Client) {
 
 func startNodeWith(t *testing.T, cfg *Config) (*node, *admin.Client) {
 	t.Helper()
-	n, err := newNode(t.Context(), runner{cfg: cfg, log: discardLog})
+	return startNodeLogging(t, cfg, discardLog)
+}
+
+func startNodeLogging(t *testing.T, cfg *Config, log *slog.Logger) (*node, *admin.Client) {
+	t.Helper()
+	n, err := newNode(t.Context(), runner{cfg: cfg, log: log})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 // These errors end a fetch whose response is too large or finds no memory. The backend that made the fetch shows them to the developer.
 var (
-	errFetchTooBig   = errors.New("the response's body exceeds the limit of 1 MiB; ask for less at a time")
+	ErrFetchTooBig   = errors.New("the response's body exceeds the limit of 1 MiB; ask for less at a time")
 	errFetchNoMemory = errors.New("the node has no memory left for the responses to this backend; make fewer large requests at a time")
 )
 
@@ -26,6 +26,9 @@ type Fetch struct {
 	join entrance.JoinRequest // each attempt fills in the head
 	head wire.RequestHead
 	body []byte
+
+	// MaxResponse limits the response's body. NewFetch sets it to wire.MaxFetchBody.
+	MaxResponse int
 }
 
 // NewFetch turns a backend's request to a room of app into a Fetch, which joins that room as the user "server". It returns the error
@@ -44,7 +47,7 @@ func NewFetch(app wire.AppID, q *wire.FetchRequest) (*Fetch, *gateway.Problem) {
 		App: app, Room: target.ID(), RoomName: target.Name(), User: "server",
 		Transport: wire.HTTPTransport, Fate: &delivery.Request{Idempotence: idempotenceOf(&head)},
 	}
-	return &Fetch{join: join, head: head, body: q.Body}, nil
+	return &Fetch{join: join, head: head, body: q.Body, MaxResponse: wire.MaxFetchBody}, nil
 }
 
 func idempotenceOf(head *wire.RequestHead) delivery.Idempotence {
@@ -107,7 +110,7 @@ func (g *Registry) attemptFetch(ctx context.Context, f *Fetch, reserve func(int)
 	}
 	f.join.Request = f.head.Append(nil)
 
-	responder := &fetchResponder{reserve: reserve, changed: make(chan struct{}, 1)}
+	responder := &fetchResponder{reserve: reserve, maxBody: f.MaxResponse, changed: make(chan struct{}, 1)}
 	q, why := g.Request(ctx, &f.join, responder)
 	if why != nil {
 		return fetchEnd{why: why, verdict: fate.NoChannel(why.Code)}
@@ -125,15 +128,16 @@ func (g *Registry) attemptFetch(ctx context.Context, f *Fetch, reserve func(int)
 	return fetchEnd{why: &entrance.Refusal{Code: code, Reason: end.why.Reason}, verdict: verdict}
 }
 
-// fetchResponder is the entrance.Responder of one attempt at a fetch. It collects the whole response in memory, up to wire.MaxFetchBody,
+// fetchResponder is the entrance.Responder of one attempt at a fetch. It collects the whole response in memory, up to maxBody,
 // or records why the attempt has ended.
 type fetchResponder struct {
 	reserve func(size int) bool
+	maxBody int
 	changed chan struct{} // wakes await
 
 	mu       sync.Mutex        // guards the fields below
 	head     wire.ResponseHead // from the first message
-	body     []byte            // at most wire.MaxFetchBody bytes
+	body     []byte            // at most maxBody bytes
 	messages uint64            // the number of messages that have arrived
 	end      *fetchEnd         // the first cause of the end, after which nothing changes; nil before
 }
@@ -185,8 +189,8 @@ func (r *fetchResponder) add(message []byte) *fetchEnd {
 		message = body
 	}
 
-	if len(r.body)+len(message) > wire.MaxFetchBody {
-		return &fetchEnd{err: errFetchTooBig}
+	if len(r.body)+len(message) > r.maxBody {
+		return &fetchEnd{err: ErrFetchTooBig}
 	}
 	r.body = append(r.body, message...)
 	if r.head.Flags&wire.ResponseWhole != 0 {

@@ -168,6 +168,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 	}
 	a.rooms = roomHandler{
 		describer: describe, moves: s.Moves, waker: s.Waker, processes: s.Processes, disconnects: s.Disconnects, usage: s.Usage, log: log,
+		policy: policy, inspections: new(ratelimit.Quota[wire.AppID]),
 	}
 	a.overview = overview{describer: describe, processes: s.Processes, started: a.node.Started, locations: a.node.Locations, localNodes: 1}
 	if a.node.Dev != nil {

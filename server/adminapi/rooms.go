@@ -15,6 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/alarms"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/moves"
@@ -34,6 +36,8 @@ type roomHandler struct {
 	processes   *processes.Registry
 	disconnects *events.Disconnects
 	usage       *usage.Recorder // nil with --usage off
+	policy      apps.Policy
+	inspections *ratelimit.Quota[wire.AppID]
 	log         *slog.Logger
 }
 

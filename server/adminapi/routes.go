@@ -57,6 +57,8 @@ func (a *API) routes() []route {
 		{"DELETE /v1/rooms/{room}/sessions", ownApp, afterJoin, withRoom(a.rooms.disconnectAll)},
 		{"DELETE /v1/rooms/{room}", ownApp, afterJoin, withRoom(a.rooms.closeRoom)},
 		{"POST /v1/rooms/{room}/retry", ownApp, afterJoin, withRoom(a.rooms.retryRoom)},
+		{"GET /v1/rooms/{room}/inspect", ownApp, afterJoin, a.rooms.inspect}, // package admin closes it to share links
+		{"POST /v1/rooms/{room}/inspect", ownApp, afterJoin, a.rooms.inspect},
 		{"POST /v1/rooms/{room}/give-up", operator, afterJoin, a.rooms.giveUpPosts},
 		{"DELETE /v1/rooms/{room}/reminder", operator, afterJoin, a.rooms.cancelReminder},
 		{"GET /v1/overdue", operator, afterJoin, a.rooms.listOverdue},
