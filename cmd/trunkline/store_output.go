@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -61,16 +62,39 @@ func describeStoredRoom(room store.Room) storedRoom {
 	case !isText(room.Content):
 		out.preview = "(binary)"
 	default:
-		out.preview = fmt.Sprintf("%.*s", previewLength, room.Content)
-		if len(out.preview) < len(room.Content) {
-			out.preview += "..."
-		}
+		out.preview = preview(stateOf(room.Content))
 	}
 
 	if room.Alarm.Time != 0 {
 		out.Alarm = &storedAlarm{Time: time.UnixMilli(room.Alarm.Time).UTC(), Retries: room.Alarm.Retries}
 	}
 	return out
+}
+
+func preview(text []byte) string {
+	start := fmt.Sprintf("%.*s", previewLength, text)
+	if len(start) < len(text) {
+		return start + "..."
+	}
+	return start
+}
+
+// stateOf returns the game's state within a typed room's record of any format, and any other content unchanged.
+func stateOf(content []byte) []byte {
+	var record struct {
+		Phase string
+		State json.RawMessage
+	}
+	switch {
+	case !bytes.HasPrefix(content, []byte(`{"typedRoom":`)) || json.Unmarshal(content, &record) != nil:
+	case record.Phase == "missing":
+		return []byte("(not created)")
+	case record.Phase == "deleted":
+		return []byte("(deleted)")
+	case record.State != nil:
+		return record.State
+	}
+	return content
 }
 
 func (r storedRoom) withContent(content []byte) storedRoom {
