@@ -50,6 +50,10 @@ func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	if !ok {
 		return nil
 	}
+	if c, ok := command.(interface{ bypassesAdmin() bool }); ok && c.bypassesAdmin() {
+		k.Bind((*admin.Client)(nil), appID(""))
+		return nil
+	}
 	clients, err := remote.clients(ctx, w)
 	if err != nil {
 		return err

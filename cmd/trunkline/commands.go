@@ -20,7 +20,7 @@ type commands struct {
 	Apps     appsCommand     `cmd:"" help:"Create, list and change apps." group:"A running node:"`
 	Users    usersCommand    `cmd:"" help:"Ban users, and export or delete their data." group:"A running node:"`
 	Backends backendsCommand `cmd:"" help:"List backends." group:"A running node:"`
-	Rooms    roomsCommand    `cmd:"" help:"List, move and explain rooms." group:"A running node:"`
+	Rooms    roomsCommand    `cmd:"" help:"List, move, explain and inspect rooms." group:"A running node:"`
 	Where    whereCommand    `cmd:"" help:"Show which backend has a room." group:"A running node:"`
 	DNS      dnsCommand      `cmd:"" name:"dns" help:"Inspect DNS routing." group:"A running node:"`
 	Connect  connectCommand  `cmd:"" help:"Join a room, send each input line and print incoming messages." group:"A running node:"`

@@ -36,6 +36,12 @@ type roomsCommand struct {
 	Overdue        roomOverdueCommand    `cmd:"" help:"List the rooms that fail to load for their alarm, with the reason."`
 	CancelReminder cancelReminderCommand `cmd:"" help:"Stop loading a room for its alarm."`
 	GiveUp         giveUpCommand         `cmd:"" help:"Give up a room's stuck post to another room."`
+
+	Show       roomShowCommand   `cmd:"" help:"Show a typed room's state, online users, alarm, tasks and recent errors."`
+	Edit       roomEditCommand   `cmd:"" help:"Change a typed room's state, in an editor or from a file."`
+	Call       roomCallCommand   `cmd:"" help:"Call a method of a typed room."`
+	CancelTask cancelTaskCommand `cmd:"" help:"Cancel a task of a typed room."`
+	Delete     roomDeleteCommand `cmd:"" help:"Delete a typed room and its saved state."`
 }
 
 type discardFlag struct {

@@ -59,7 +59,7 @@ func (c cleaner) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	switch target.Interface().(type) {
 	case string, *string:
 		return c.decodeText(ctx, target)
-	case commandLine:
+	case commandLine, jsonArguments:
 		return c.parse.Decode(ctx, target)
 	case []string:
 		return c.decodeList(ctx, target)

@@ -23,6 +23,9 @@ const Timeout = 20 * time.Second
 // ErrTooBig is a Sender's error for a response above admin.MaxInspectBytes.
 var ErrTooBig = errors.New("the response is too large")
 
+// ErrPlainHandlers is the failure for a response that comes neither from a node nor from a typed room.
+var ErrPlainHandlers = admin.NoInspector.Errorf("the room has no inspector, which only typed rooms have; for plain handlers, use 'trunkline store show'")
+
 // Response comes from the room, or from a node that could not reach it.
 type Response struct {
 	Status int
@@ -40,7 +43,7 @@ func Exchange(ctx context.Context, send Sender, operation []byte) ([]byte, error
 
 	// A plain request handler may act on any POST from a server, so the room must first identify itself.
 	response, err := send(ctx, http.MethodGet, nil)
-	posts := operation != nil && err == nil && parse(response).Inspector == 1
+	posts := operation != nil && err == nil && parse(response).isInspector
 	if posts {
 		response, err = send(ctx, http.MethodPost, operation)
 	}
@@ -56,77 +59,82 @@ func Exchange(ctx context.Context, send Sender, operation []byte) ([]byte, error
 	}
 
 	switch r := parse(response); {
-	case r.Inspector != 1:
+	case !r.isInspector:
 		return nil, r.explainOther(posts)
-	case r.status != http.StatusOK:
+	case r.Status != http.StatusOK:
 		return nil, r.explainInspector()
 	}
 	return response.Body, nil
 }
 
-// reply has the fields that identify the sender of a Response, and its error.
+// reply is a Response with the fields that identify its sender and its error.
 type reply struct {
-	Inspector int
-	Error     string // from an inspector
-	Code      string // from a node
-	Message   string
-
-	status int
-	body   []byte
+	Response
+	isInspector bool
+	code        string // an inspector's "error", or a node's "code"
+	message     string
 }
 
 func parse(response Response) reply {
-	var r reply
-	if err := json.Unmarshal(response.Body, &r); err != nil {
-		r = reply{}
+	var fields map[string]json.RawMessage // a struct would also match other letter cases
+	_ = json.Unmarshal(response.Body, &fields)
+	text := func(name string) (value string) {
+		_ = json.Unmarshal(fields[name], &value)
+		return value
 	}
-	r.status, r.body = response.Status, response.Body
+
+	r := reply{Response: response, isInspector: string(fields["inspector"]) == "1", code: text("code"), message: text("message")}
+	if r.isInspector {
+		r.code = text("error")
+	}
 	return r
 }
 
 func (r reply) explainInspector() error {
-	switch r.Error {
+	switch r.code {
 	case "disabled":
 		return admin.InspectionOff.Errorf("inspection is off; pass { inspect: true } to serve() in the room's backend, and restart it")
 	case "not-found":
-		return admin.NotFound.Errorf("%s", r.Message)
+		return admin.NotFound.Errorf("%s", r.message)
 	case "conflict":
 		return admin.Conflict.Errorf("the room has changed since that revision; read it again, and redo the change")
 	case "invalid":
-		return admin.BadRequest.Errorf("%s", r.Message)
+		return admin.BadRequest.Errorf("%s", r.message)
 	case "unknown-method":
-		return admin.UnknownMethod.Errorf("%s", r.Message)
+		return admin.UnknownMethod.Errorf("%s", r.message)
 	case "deleting":
 		return admin.Unavailable.Errorf("the room is being deleted; retry in a moment")
 	}
-	return admin.MethodFailed.Errorf("%s", r.Message)
+	return admin.MethodFailed.Errorf("%s", r.message)
 }
 
-// explainOther explains a response of a node, or of a room without an inspector. It never quotes the latter, which may be anything.
+// explainOther explains a response of a node, or of a room without an inspector.
 func (r reply) explainOther(posted bool) error {
 	switch {
-	case r.status == http.StatusBadRequest && strings.HasPrefix(string(r.body), "ask a typed room"):
+	case r.Status == http.StatusBadRequest && strings.HasPrefix(string(r.Body), "ask a typed room"):
 		return admin.NoInspector.Errorf("the room's backend is too old for the inspector; upgrade @trunkline/rooms, or use 'trunkline store show'")
-	case r.Code == wire.CodeNoBackend.String():
-		return admin.NoBackend.Errorf("no backend can serve the room (%s); start one, or read the room with 'trunkline store show'", r.Message)
-	case r.Code == wire.CodeRoomNotFound.String(), r.Code == wire.CodeUnknownApp.String():
-		return admin.NotFound.Errorf("room not found (%s); a typed room is named KIND:ID", r.Message)
-	case r.Code == "too_large":
-		return admin.TooBig.Errorf("%s", r.Message)
-	case r.Code == "invalid_token":
-		return admin.Refused.Errorf("the node rejected the app's secret (%s); check the secret and --app", r.Message)
-	case r.Code == "forbidden", r.Code == wire.CodeBanned.String(), r.Code == wire.CodeBackendVersion.String():
-		return admin.Refused.Errorf("the request was rejected: %s", r.Message)
-	case r.status == http.StatusGatewayTimeout:
+	case r.code == wire.CodeNoBackend.String():
+		return admin.NoBackend.Errorf("no backend can serve the room (%s); start one, or read the room with 'trunkline store show'", r.message)
+	case r.code == wire.CodeRoomNotFound.String(), r.code == wire.CodeUnknownApp.String():
+		return admin.NotFound.Errorf("room not found: %s", r.message)
+	case r.code == "too_large":
+		return admin.TooBig.Errorf("%s", r.message)
+	case r.code == "invalid_token":
+		return admin.Refused.Errorf("the node rejected the app's secret (%s); check the secret and --app", r.message)
+	case r.code == "forbidden", r.code == wire.CodeBanned.String(), r.code == wire.CodeBackendVersion.String():
+		return admin.Refused.Errorf("the room rejected the request (%s); check its name, which is KIND:ID", r.message)
+	case r.Status == http.StatusGatewayTimeout:
 		return timedOut(posted)
-	case r.Code != "" && (r.status == http.StatusServiceUnavailable || r.status == http.StatusTooManyRequests):
-		return admin.Unavailable.Errorf("the room is unavailable (%s); see 'trunkline rooms why'", r.Message)
+	case r.code != "" && (r.Status == http.StatusServiceUnavailable || r.Status == http.StatusTooManyRequests):
+		return admin.Unavailable.Errorf("the room is unavailable (%s); see 'trunkline rooms why'", r.message)
 	case posted:
-		return admin.Interrupted.Errorf("the operation was interrupted with status %d, and may have taken effect", r.status)
-	case r.status == http.StatusBadGateway:
-		return admin.LoadFailed.Errorf("the room cannot load (%s); see its backend's log, and read its saved state with 'trunkline store show'", r.Message)
+		return admin.Interrupted.Errorf("the operation was interrupted with status %d, and may have taken effect", r.Status)
+	case r.code == "" && (r.Status == http.StatusBadGateway || r.Status == http.StatusServiceUnavailable): // as from a proxy
+		return admin.Unavailable.Errorf("the room is unavailable (status %d); retry later", r.Status)
+	case r.code == "bad_gateway":
+		return admin.LoadFailed.Errorf("the room cannot load (%s); see its backend's log, and read its saved state with 'trunkline store show'", r.message)
 	}
-	return admin.NoInspector.Errorf("the room has no inspector, which only typed rooms have; for plain handlers, use 'trunkline store show'")
+	return ErrPlainHandlers
 }
 
 func timedOut(posted bool) error {
