@@ -41,9 +41,10 @@ func Exchange(ctx context.Context, send Sender, operation []byte) ([]byte, error
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 
-	// A plain request handler may act on any POST from a server, so the room must first identify itself.
+	// A plain request handler may act on any POST from a server, so the room must first identify itself. It must also exist, because
+	// a call would create it.
 	response, err := send(ctx, http.MethodGet, nil)
-	posts := operation != nil && err == nil && parse(response).isInspector
+	posts := operation != nil && err == nil && response.Status == http.StatusOK && parse(response).isInspector
 	if posts {
 		response, err = send(ctx, http.MethodPost, operation)
 	}
@@ -98,14 +99,14 @@ func (r reply) explainInspector() error {
 		return admin.NotFound.Errorf("%s", r.message)
 	case "conflict":
 		return admin.Conflict.Errorf("the room has changed since that revision; read it again, and redo the change")
-	case "invalid":
-		return admin.BadRequest.Errorf("%s", r.message)
+	case "failed":
+		return admin.MethodFailed.Errorf("the room threw an exception, and is unchanged: %s", r.message)
 	case "unknown-method":
 		return admin.UnknownMethod.Errorf("%s", r.message)
 	case "deleting":
 		return admin.Unavailable.Errorf("the room is being deleted; retry in a moment")
 	}
-	return admin.MethodFailed.Errorf("%s", r.message)
+	return admin.BadRequest.Errorf("%s", r.message)
 }
 
 // explainOther explains a response of a node, or of a room without an inspector.

@@ -20,7 +20,7 @@ func expectFailure(t *testing.T, err error, code admin.Code, advice string) {
 	}
 }
 
-func TestRoomThatHasNotIdentifiedItselfGetsNoPost(t *testing.T) {
+func TestOnlyAnExistingTypedRoomGetsAPost(t *testing.T) {
 	for _, c := range []struct {
 		status int
 		body   string
@@ -33,6 +33,7 @@ func TestRoomThatHasNotIdentifiedItselfGetsNoPost(t *testing.T) {
 		{200, `{"state":{"inspector":1}}`, admin.NoInspector, "plain handlers"},
 		{501, `{"code":"not_implemented"}`, admin.NoInspector, "plain handlers"},
 		{400, `ask a typed room with GET and ?ask=["method", argument, ...]`, admin.NoInspector, "upgrade @trunkline/rooms"},
+		{404, `{"inspector":1,"error":"not-found","message":"no room"}`, admin.NotFound, "no room"},
 		{503, `{"code":"no_backend"}`, admin.NoBackend, "start one"},
 		{503, `{"code":"try_later"}`, admin.Unavailable, "rooms why"},
 		{502, `<html>`, admin.Unavailable, "retry"},
@@ -62,6 +63,7 @@ func TestFailedOperationsAreExplained(t *testing.T) {
 		{404, `{"inspector":1,"error":"not-found","message":"no such task"}`, admin.NotFound, "no such task"},
 		{404, `{"inspector":1,"error":"unknown-method","message":"no credit"}`, admin.UnknownMethod, "no credit"},
 		{400, `{"inspector":1,"error":"invalid","message":"no object"}`, admin.BadRequest, "no object"},
+		{422, `{"inspector":1,"error":"mismatch","message":"other arguments"}`, admin.BadRequest, "other arguments"},
 		{500, `{"inspector":1,"error":"failed","message":"boom"}`, admin.MethodFailed, "boom"},
 		{503, `{"inspector":1,"error":"deleting"}`, admin.Unavailable, "retry"},
 		{413, `{"code":"too_large","message":"limit"}`, admin.TooBig, "limit"},
