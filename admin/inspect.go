@@ -95,7 +95,7 @@ type RoomOutcome struct {
 	Revision  string          `json:"revision,omitempty"`
 	Value     json.RawMessage `json:"value,omitempty"`   // empty if the method returned nothing
 	Refused   string          `json:"refused,omitempty"` // the code with which the method refused
-	Detail    json.RawMessage `json:"detail,omitempty"`  // of the refusal
+	Detail    string          `json:"detail,omitempty"`  // of the refusal
 	Applied   bool            `json:"applied,omitempty"` // the key was used before, and its result is no longer stored
 }
 

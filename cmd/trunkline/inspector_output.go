@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
@@ -87,9 +85,8 @@ func printCallOutcome(w *cli, outcome admin.RoomOutcome, asJSON bool) (err error
 		return err
 	}
 
-	var detail bytes.Buffer
-	if json.Compact(&detail, outcome.Detail) == nil {
-		return fmt.Errorf("the room refused the call with %q: %s", outcome.Refused, &detail)
+	if outcome.Detail != "" {
+		return fmt.Errorf("the room refused the call with %q: %q", outcome.Refused, outcome.Detail)
 	}
 	return fmt.Errorf("the room refused the call with %q", outcome.Refused)
 }

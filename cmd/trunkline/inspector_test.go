@@ -25,7 +25,7 @@ func TestInspectionIsEscapedForTerminal(t *testing.T) {
 	}
 
 	term := newTestCLI("")
-	status := reportError(&term.cli, printCallOutcome(&term.cli, admin.RoomOutcome{Refused: text, Detail: value}, true))
+	status := reportError(&term.cli, printCallOutcome(&term.cli, admin.RoomOutcome{Refused: text, Detail: text}, true))
 	if all := term.out.String() + term.err.String(); status != exitFailed || strings.ContainsAny(all, "\x1b\r\t\u009b\u202e") {
 		t.Errorf("got status %d and %q", status, all)
 	}

@@ -40,7 +40,7 @@ func DraftInEditor(text []byte, revision string, edit func(path string) error) (
 func RunEditor(path string) error {
 	editor := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")))
 	if editor == "" {
-		if info, err := os.Stdin.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		if !isTerminal(os.Stdin) || !isTerminal(os.Stdout) {
 			return errors.New("there is no terminal for an editor; set $EDITOR, or pass --file and --revision")
 		}
 		editor = "vi"
@@ -56,6 +56,15 @@ func RunEditor(path string) error {
 		return fmt.Errorf("run the editor %q: %w; the room is unchanged", editor, err)
 	}
 	return nil
+}
+
+func isTerminal(file *os.File) bool {
+	info, err := file.Stat()
+	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	null, err := os.Stat(os.DevNull) // also a character device, on which vi would wait forever
+	return runtime.GOOS == "windows" || err != nil || !os.SameFile(info, null)
 }
 
 // editorCommand returns the words that precede the file's path. The variable may hold a path with spaces, or a command with arguments.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -131,6 +132,17 @@ func TestFinishedEditLeavesNoFile(t *testing.T) {
 	}
 	if err != nil || string(room.ops[0].State) != `{"a":1}` || room.ops[0].Revision != "r1" || len(files()) > 0 {
 		t.Errorf("got %v, the operations %+v and the files %q", err, room.ops, files())
+	}
+}
+
+func TestNullDeviceIsNotATerminal(t *testing.T) {
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = null.Close() }()
+	if runtime.GOOS != "windows" && isTerminal(null) {
+		t.Error("a script would wait for vi")
 	}
 }
 
