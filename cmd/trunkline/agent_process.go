@@ -10,13 +10,10 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 )
 
-// commandLine holds a program's name and arguments. Unlike the values of list flags, they are neither split at commas nor trimmed.
-type commandLine []string
-
 // processFlags are the agent's flags for running one process per room: the command, the limits on rooms and memory, and how processes are
 // started and stopped.
 type processFlags struct {
-	Command            commandLine     `arg:"" optional:"" help:"Program to start for each room, with its arguments, after '--'. {port} stands for the port to listen on, and {room-id} for the room's ID in hexadecimal."`
+	Command            verbatimList    `arg:"" optional:"" help:"Program to start for each room, with its arguments, after '--'. {port} stands for the port to listen on, and {room-id} for the room's ID in hexadecimal."`
 	MaxRooms           int             `group:"One process for each room" help:"Maximum number of processes. Required with a command." placeholder:"N" zero:"invalid"`
 	MaxRoomsPerUser    int             `group:"One process for each room" help:"Maximum number of running rooms that one user, or one address without a token, has started. Default: 3, or less if that would fill the agent." placeholder:"N" zero:"invalid"`
 	MaxRoomsPerAddress int             `group:"One process for each room" help:"Maximum number of running rooms that all users at one address, other than loopback, have started. Default: three quarters of --max-rooms, and at least --max-rooms-per-user, without counting creates." placeholder:"N" zero:"invalid"`

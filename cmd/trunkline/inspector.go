@@ -187,14 +187,11 @@ func (c *cancelTaskCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	return c.printOutcome(w, outcome, err, fmt.Sprintf("Task %q is canceled.", c.Task))
 }
 
-// jsonArguments are neither trimmed nor split at commas.
-type jsonArguments []string
-
 type roomCallCommand struct {
 	inspectorFlags
-	Method string        `arg:"" help:"Name of a method of the room's class."`
-	Args   jsonArguments `arg:"" optional:"" help:"Arguments, each as JSON. Put -- before a negative number."`
-	Key    *string       `help:"Idempotency key. A call that repeats it gets the first result. Default: a random key." placeholder:"KEY"`
+	Method string       `arg:"" help:"Name of a method of the room's class."`
+	Args   verbatimList `arg:"" optional:"" help:"Arguments, each as JSON. Put -- before a negative number."`
+	Key    *string      `help:"Idempotency key. A call that repeats it gets the first result. Default: a random key." placeholder:"KEY"`
 }
 
 func (c *roomCallCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) (err error) {

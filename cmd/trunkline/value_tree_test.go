@@ -75,7 +75,7 @@ func allValues() (values []treeValue) {
 			return
 		}
 		for _, value := range command.Positional {
-			if _, isCommand := value.Target.Interface().(commandLine); !isCommand { // the same
+			if _, isVerbatim := value.Target.Interface().(verbatimList); !isVerbatim { // another program or a JSON parser reads it
 				values = append(values, treeValue{value, command, resolver})
 			}
 		}

@@ -44,6 +44,9 @@ func isExact(v *kong.Value) bool {
 	return v.Target.Kind() == reflect.String && slices.Contains([]string{"room", "default-room", "user", "backend-version"}, v.Name)
 }
 
+// verbatimList holds arguments with a syntax of their own, such as a command line or JSON. They are neither split at commas nor trimmed.
+type verbatimList []string
+
 // cleaner is a [kong.Mapper] that wraps another mapper, and cleans the values that it parses.
 type cleaner struct {
 	parse    kong.Mapper
@@ -54,12 +57,12 @@ type cleaner struct {
 // IsBool implements [kong.BoolMapper]. It reports whether the flag is a boolean.
 func (c cleaner) IsBool() bool { return c.isBool }
 
-// Decode implements [kong.Mapper]. It parses and cleans a text, a list or a scalar, and leaves another program's command line as it is.
+// Decode implements [kong.Mapper]. It parses and cleans a text, a list or a scalar, and leaves a verbatimList as it is.
 func (c cleaner) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	switch target.Interface().(type) {
 	case string, *string:
 		return c.decodeText(ctx, target)
-	case commandLine, jsonArguments:
+	case verbatimList:
 		return c.parse.Decode(ctx, target)
 	case []string:
 		return c.decodeList(ctx, target)

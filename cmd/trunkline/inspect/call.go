@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
 
@@ -30,13 +31,16 @@ func Call(ctx context.Context, room Room, method string, args []json.RawMessage,
 
 		timedOut := hasCode(err, admin.RoomTimeout) || errors.Is(err, context.DeadlineExceeded)
 		interrupted := isInterrupted(err)
-		mayBeApplied = mayBeApplied || timedOut || interrupted
+		mayBeApplied = mayBeApplied || timedOut || interrupted && !isDialError(err)
 		// A hung room gets no retry, which would only queue up behind the first attempt.
 		isTransient := !timedOut && (interrupted || hasCode(err, admin.Unavailable) || hasCode(err, admin.TooMany))
 		if isTransient && attempt < callAttempts && chans.Sleep(ctx, firstBackoff<<(attempt-1)) {
 			continue
 		}
 
+		if ctx.Err() != nil {
+			err = errors.New("interrupted")
+		}
 		if mayBeApplied {
 			err = fmt.Errorf("%w\nThe call may have been applied. To retry it safely, add --key %q", err, key)
 		}
@@ -48,4 +52,9 @@ func Call(ctx context.Context, room Room, method string, args []json.RawMessage,
 func isInterrupted(err error) bool {
 	failure, ok := errors.AsType[*admin.Failure](err)
 	return !ok || failure.Code == admin.Interrupted.Name || failure.Code == "unknown" && failure.Status >= http.StatusInternalServerError
+}
+
+func isDialError(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
 }

@@ -89,7 +89,7 @@ func (d Draft) keep(cause error) (err error) {
 		}
 	}
 
-	next := fmt.Sprintf("To apply it, run this command with --file and --revision %q.", d.Revision)
+	next := fmt.Sprintf("To try again, run this command with --file and --revision %q.", d.Revision)
 	if hasCode(cause, admin.Conflict) {
 		next = "Merge it with the output of 'trunkline rooms show --state', and run this command with --file and the new --revision."
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -161,6 +162,7 @@ func TestCallRetriesWithItsKey(t *testing.T) {
 	}{
 		"transient failures":    {[]error{lost, io.EOF, busy}, 4, false, false},
 		"endless interruptions": {[]error{lost, lost, lost, lost}, 4, true, true},
+		"an unreachable node":   {slices.Repeat([]error{&net.OpError{Op: "dial", Err: io.EOF}}, 4), 4, true, false},
 		"an exception":          {[]error{admin.MethodFailed.Errorf("boom")}, 1, true, false},
 		"a hung room":           {[]error{admin.RoomTimeout.Errorf("hung")}, 1, true, true},
 		"a lost backend":        {[]error{lost, admin.NoBackend.Errorf("none")}, 2, true, true},

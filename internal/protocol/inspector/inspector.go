@@ -119,7 +119,7 @@ func (r reply) explainOther(posted bool) error {
 	case r.code == wire.CodeRoomNotFound.String(), r.code == wire.CodeUnknownApp.String():
 		return admin.NotFound.Errorf("room not found: %s", r.message)
 	case r.code == "too_large":
-		return admin.TooBig.Errorf("%s", r.message)
+		return admin.TooBig.Errorf("the request is too large; see 'trunkline apps set --max-message' and the backend's maxMessage: %s", r.message)
 	case r.code == "invalid_token":
 		return admin.Refused.Errorf("the node rejected the app's secret (%s); check the secret and --app", r.message)
 	case r.code == "forbidden", r.code == wire.CodeBanned.String(), r.code == wire.CodeBackendVersion.String():
