@@ -74,7 +74,7 @@ export function errorSection(app, { room, activity }, assignments) {
   }
 
   return errors.length > 0 && h("section.errors",
-    h("h2", "Errors", h("span.note", " · their texts may hold game data, so only the backend's log has them")),
+    h("h2", "Errors", h("span.note", " · their texts may contain game data, so nodes do not keep them")),
     table(errors.slice(0, MAX_ERRORS), {
       Time: (/** @type {RoomError} */ { time }) => time ? timestamp(time) : "–",
       Handler: (/** @type {RoomError} */ { handler }) => h("code", handler),

@@ -4,8 +4,8 @@ package console
 
 import "embed"
 
-// Files has index.html and the files that it loads, all in the root directory. The server must also serve the JavaScript
-// client there as trunkline.js, for the playground.
+// Files has index.html and the files that it loads, all in the root directory. For the playground, the server must also serve the
+// JavaScript client there as trunkline.js, and the files of js.Link under their own paths.
 //
 //go:embed *.html *.css *.js *.svg
 var Files embed.FS

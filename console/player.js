@@ -3,6 +3,7 @@
 import { redraw, state } from "./state.js";
 import { issueToken } from "./token.js";
 import { connect } from "./trunkline.js";
+import { TypedPlayer, wantsCalls } from "./typed-player.js";
 import { count } from "./widgets.js";
 
 const DROP_CODE = 3499; // a close code that browsers may send, and after which the client reconnects
@@ -28,14 +29,19 @@ export class Player {
   /** Entries with `text` and a `kind`: "sent", "received", "note" or "bad". */
   log = [];
   room;
+  /** The TypedPlayer of the current or last session, if that makes typed calls. */
+  typed;
 
+  #observer;
   #socket;
   #user;
   #bufferedSince = 0;
   #previousText = "";
 
-  constructor(name) {
+  /** The observer's `resumed` is called after an interruption such as a deploy, and its `wantsCalls` when a typed room rejects a plain message. */
+  constructor(name, observer) {
     this.name = name;
+    this.#observer = observer;
   }
 
   get status() {
@@ -66,7 +72,15 @@ export class Player {
     }
   }
 
+  /** Switches the session to typed calls. It does not rejoin, because a game may treat leaving as forfeiting. */
+  useCalls() {
+    const { room } = this;
+    if (this.typed || this.status === "closed") return;
+    this.typed = new TypedPlayer(room, (kind, text) => room === this.room && this.#append(kind, text));
+  }
+
   leave() {
+    this.typed = undefined;
     this.room?.close();
     this.room = undefined;
     redraw();
@@ -80,6 +94,18 @@ export class Player {
     } catch (error) {
       this.#append("bad", `Cannot send: ${error.message}`);
     }
+  }
+
+  /** Makes a typed call. Its input is JSON, or empty for none. */
+  call(name, json) {
+    let input;
+    try {
+      input = json.trim() ? JSON.parse(json) : undefined;
+    } catch {
+      return this.#append("bad", 'The input is not valid JSON. Write a value such as 3, "text" or {"x": 1}.');
+    }
+    if (!this.room.buffered) this.#bufferedSince = Date.now();
+    this.typed.call(name, input);
   }
 
   /** Closes the socket without leaving the room, so the client reconnects. */
@@ -97,12 +123,17 @@ export class Player {
     // A room that the player has left emits events until its last message is acknowledged.
     const on = (event, listener) => room.on(event, (...values) => room === this.room && listener(...values));
     let connectedText = `Joined ${roomName}.`;
-    on("message", (message) => this.#logMessage(message));
-    on("gap", ({ certain }) => this.#append("note", certain ? "Messages from the backend are missing." : RESUMED_TEXT));
+    on("message", (message) => this.typed?.receive(String(message)) || this.#logMessage(message));
+    on("gap", ({ certain }) => {
+      if (this.typed) this.#append("note", "The room continues after an interruption. Events may be missing.");
+      else this.#append("note", certain ? "Messages from the backend are missing." : RESUMED_TEXT);
+      this.#observer.resumed();
+    });
     on("lost", ({ from, to }) => this.#append("bad", `The backend will not handle ${count(to - from + 1, "message")}.`));
     on("waiting", (reason) => this.#append("note", reason ? `The room is waiting: ${WAIT_TEXTS[reason] ?? reason}.` : "The room runs again."));
     on("status", (status, why) => {
       if (why?.code === DROP_CODE) return this.#append("bad", "Dropped the connection.");
+      if (wantsCalls(why) && !this.typed) this.#observer.wantsCalls();
       if (status !== "connected") return this.#append("bad", `${why.reason} (code ${why.code})`);
       this.#append("note", connectedText);
       connectedText = "Reconnected.";

@@ -1,18 +1,54 @@
-// The playground: two players in one room, and HTTP requests to it. The players stay connected while the tab shows other pages.
+// The playground: two players in one room, who send messages or typed calls, and HTTP requests to it. The players stay connected while
+// the tab shows other pages.
 
 import { h } from "./dom.js";
+import { inspectorOf, mayHaveTypedRooms } from "./inspector.js";
 import { Player } from "./player.js";
 import { clearRequest, requestCard } from "./requester.js";
-import { SNIPPETS } from "./snippets.js";
+import { SNIPPETS, TYPED_SNIPPETS } from "./snippets.js";
 import { redraw, state, withQuery } from "./state.js";
 import { appName, count, field, form, noBackendAdvice } from "./widgets.js";
 
 const windowNumber = 10 + Math.floor(Math.random() * 90); // distinguishes the players of several windows
-const players = ["Ann", "Bob"].map((name) => new Player(`${name}-${windowNumber}`));
+const observer = { resumed: () => needsInspection ||= protocol === "calls", wantsCalls: () => setProtocol("calls") };
+const players = ["Ann", "Bob"].map((name) => new Player(`${name}-${windowNumber}`, observer));
 
 let app;
 let room = "lobby";
 let language = "JavaScript";
+let protocol; // "messages" or "calls", or undefined until the room or the user has decided
+let callNames = [];
+let needsInspection = true;
+
+function setProtocol(next) {
+  protocol = next;
+  for (const player of players) {
+    if (protocol === "calls") player.useCalls();
+    else if (player.typed) player.leave();
+  }
+  redraw();
+}
+
+function join(player) {
+  player.join(app, room);
+  if (protocol === "calls") player.useCalls();
+}
+
+export const dataIsOptional = true;
+
+/** Asks the room once whether it is typed, and for the names of its calls. It waits for a player, so that the request loads no room. */
+export async function load() {
+  const isLoaded = players.some((player) => player.status === "connected" && !player.room.waiting);
+  if (!needsInspection || protocol === "messages" || !isLoaded || !mayHaveTypedRooms(app)) return;
+  const inspector = inspectorOf(app, room);
+  if (inspector.running) return;
+  needsInspection = false;
+  if (inspector.isTyped || !inspector.hasStopped) await inspector.read();
+  if (inspector.app !== app || inspector.room !== room) return;
+  needsInspection ||= inspector.problem?.code === "not_found"; // a player may be about to create the room
+  callNames = inspector.snapshot?.calls ?? callNames;
+  if (inspector.isTyped && !protocol) setProtocol("calls");
+}
 
 export function enter(parameters) {
   const { apps, dev } = state.viewer;
@@ -21,10 +57,10 @@ export function enter(parameters) {
   const nextApp = /^[0-9a-f]{64}$/.test(parameters.app) ? parameters.app : (findApp(state.app || app) ?? defaultApp)?.appId;
   const nextRoom = parameters.room || room;
   if (nextApp === app && nextRoom === room) return;
-  [app, room] = [nextApp, nextRoom];
+  [app, room, protocol, callNames, needsInspection] = [nextApp, nextRoom, undefined, [], true];
   for (const player of players) player.leave();
   clearRequest();
-  if (dev) players[0].join(app, room); // in production, following a link must not add a player to a room
+  if (dev) join(players[0]); // in production, following a link must not add a player to a room
 }
 
 export function view() {
@@ -37,12 +73,16 @@ export function view() {
       form(changeRoom,
         h("span.muted", `App ${appName(app)}, room`),
         field("room", "Room name or ID", { value: room, required: true }),
-        h("button", "Change room")),
+        h("button", "Change room"),
+        h("select", { id: "protocol", "aria-label": "What players send", key: protocol, onchange: ({ target }) => setProtocol(target.value) },
+          h("option", { value: "messages" }, "Plain messages"),
+          h("option", { value: "calls", selected: protocol === "calls" }, "Typed calls"))),
+      h("datalist", { id: "calls" }, callNames.map((value) => h("option", { value }))),
       lacksBackend ? noBackendAdvice() : h("p.muted",
         "Kill the backend or drop a connection, and keep typing. ",
         h("a", { href: withQuery("#room", { room, app }) }, "See who is in this room."))),
     players.map(playerCard),
-    requestCard(app, room),
+    protocol !== "calls" && requestCard(app, room), // a typed room rejects players' requests
     codeCard(),
   ];
 }
@@ -52,37 +92,56 @@ function playerCard(player, index) {
   const closed = player.status === "closed";
   const waiting = connected && player.room.waiting;
   const status = closed ? "not joined" : waiting ? `waiting: ${waiting.replace("-", " ")}` : player.status;
-  function send({ message }, formElement) {
-    player.send(message);
-    formElement.reset();
-  }
   return h("section.half", { id: `player-${index + 1}` },
     h("div.row",
       h("b", player.name),
       h("span.status.dot.grow", { class: closed ? "muted" : connected && !waiting ? "good" : "bad" }, status),
       h("button.compact", { disabled: !connected, onclick: () => player.dropConnection() }, "Drop connection"),
       closed
-        ? h("button.compact.primary", { onclick: () => player.join(app, room) }, "Join")
+        ? h("button.compact.primary", { onclick: () => join(player) }, "Join")
         : h("button.compact", { onclick: () => player.leave() }, "Leave")),
     h("div.log", { role: "log" }, h("div",
       player.log.map(({ kind, text }) => h("div", { class: kind }, text)),
       player.waitingForBackend && h("div.note", `Waiting for the backend to acknowledge ${count(player.room.buffered, "byte")}…`))),
-    form(send,
-      field("message", "Message", { disabled: closed, required: true }),
-      h("button.primary", { disabled: closed }, "Send")));
+    protocol === "calls" ? callForm(player) : messageForm(player),
+    player.typed?.view(`view-${index + 1}`));
+}
+
+function messageForm(player) {
+  const disabled = player.status === "closed";
+  function send({ message }, formElement) {
+    player.send(message);
+    formElement.reset();
+  }
+  return form(send, field("message", "Message", { key: "message", disabled, required: true }), h("button.primary", { disabled }, "Send"));
+}
+
+// A call joins the room if necessary, because a room that awaits its `create` call closes idle sessions.
+function callForm(player) {
+  function call({ name, input }) {
+    if (player.status === "closed") join(player);
+    if (player.typed) player.call(name.trim(), input);
+  }
+  const verbatim = { autocapitalize: "off", spellcheck: "false" };
+  return form(call,
+    field("name", "Call", { ...verbatim, list: "calls", required: true }),
+    field("input", "Input as JSON, if any", verbatim),
+    h("button.primary", player.status === "closed" ? "Join and call" : "Call"));
 }
 
 function codeCard() {
   const { clientUrl: url, dev } = state.viewer;
+  const snippets = protocol === "calls" ? TYPED_SNIPPETS : SNIPPETS;
+  const shown = language in snippets ? language : Object.keys(snippets)[0];
   function tab(name) {
     function onclick() {
       language = name;
       redraw();
     }
-    return h("button", { "aria-current": name === language, onclick }, name);
+    return h("button", { "aria-current": name === shown, onclick }, name);
   }
   return h("section",
     h("h2", "Join this room from your own code"),
-    h("nav", Object.keys(SNIPPETS).map(tab)),
-    h("pre", SNIPPETS[language]({ url, app, room, dev }).trim()));
+    h("nav", Object.keys(snippets).map(tab)),
+    h("pre", snippets[shown]({ url, app, room, dev }).trim()));
 }

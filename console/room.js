@@ -1,9 +1,11 @@
-// One room: its ticks, errors and sessions, and its backends over time. The page also shows a room that no longer exists.
+// One room: its ticks, live state, errors and sessions, and its backends over time. The page also shows a room that no longer exists.
 
 import { activityFigures, errorSection } from "./activity.js";
 import { assignmentsIn, assignmentTimeline } from "./assignments.js";
 import { backendGoneNotice, crashNotice, failingNotice, failureNotice, suspectNotice } from "./crash.js";
 import { h, isolatedText } from "./dom.js";
+import { inspectionPanel, pollInspection } from "./inspection.js";
+import { inspectorOf } from "./inspector.js";
 import { agentFullNotice, processSection } from "./process.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
 import { loadEvents, missingEvents, orError } from "./records.js";
@@ -28,7 +30,7 @@ const rangeFor = (parameters) => rangeOf(parameters, "24h");
 
 export async function load(parameters) {
   const { room, app = state.app } = parameters;
-  const range = rangeFor(parameters);
+  const range = rangeFor(parameters), { hash } = location;
   const [why, list] = await Promise.all([
     request("GET", roomURL(room, "/why", { app, limit: MAX_ROWS })).catch((error) => {
       if (error.status !== 404) throw error;
@@ -36,7 +38,24 @@ export async function load(parameters) {
     }),
     orError(loadEvents({ app, room, kind: "room-assigned,room-unassigned,moved,unserved,joined" }, withLeadIn(range))),
   ]);
-  return { why, list };
+  const data = { why, list };
+  if (canInspect() && location.hash === hash) pollInspection(inspectorFor(parameters, data), why.room);
+  return data;
+}
+
+const canInspect = () => state.viewer && !state.viewer.readOnly;
+
+/** Returns the room's events, app, ID and name. Only the events may still know a room that does not exist now. */
+function identify(parameters, { why, list }) {
+  const events = (list.events ?? []).filter(({ appId }) => appId === (why.room.appId ?? list.events[0].appId));
+  const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room } = why.room;
+  const name = why.room.name ?? [...why.sessions, ...events].find(({ roomName }) => roomName)?.roomName ?? parameters.room;
+  return { events, app, room, name };
+}
+
+function inspectorFor(parameters, data) {
+  const { app = state.app, name } = identify(parameters, data);
+  return inspectorOf(app, name);
 }
 
 /** Shows an admin.RoomPlace. */
@@ -48,10 +67,9 @@ function placeNotice({ text, players }) {
   return h("p.muted", [...text, ...costs].join(" "));
 }
 
-export function view(parameters, { why, list }) {
-  const events = (list.events ?? []).filter(({ appId }) => appId === (why.room.appId ?? list.events[0].appId));
-  const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room, status, backendName, nodeId, alarm } = why.room;
-  const name = why.room.name ?? [...why.sessions, ...events].find(({ roomName }) => roomName)?.roomName ?? parameters.room;
+export function view(parameters, data) {
+  const { why, list } = data, { status, backendName, nodeId, alarm } = why.room;
+  const { events, app, room, name } = identify(parameters, data);
   const range = rangeFor(parameters);
   const assignments = assignmentsIn(range, why, events);
   const disconnectsHref = withQuery("#disconnects", { room: name, app });
@@ -83,6 +101,7 @@ export function view(parameters, { why, list }) {
       why.room.crash && crashNotice(why.room.crash),
       why.room.suspect && suspectNotice(why.room.suspect)),
     exists && activityFigures(why, assignments),
+    canInspect() && inspectionPanel(inspectorFor(parameters, data), why.room),
     processSection(app, why),
     errorSection(app, why, assignments),
     exists && h("section",

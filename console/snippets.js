@@ -75,4 +75,20 @@ while (room.Status != RoomStatus.Closed)
     Thread.Sleep(16);
 }`;
 
+function typeScript({ url, app, room }) {
+  const [kind, ...id] = room.split(":");
+  const entry = /^[a-z_]\w*$/i.test(kind) ? `.${kind}` : `[${quote(kind)}]`;
+  return `
+import { connect } from "@trunkline/rooms/client";
+import type { rooms } from "../server/rooms.ts"; // the object that your backend passes to serve
+
+const game = await connect<typeof rooms>({
+  nodes: "${url}",
+  app: "${app}",
+});
+const room = game${entry}(${id.length ? quote(id.join(":")) : ""});
+room.subscribe(() => console.log(room.state));`;
+}
+
+export const TYPED_SNIPPETS = { TypeScript: typeScript };
 export const SNIPPETS = { JavaScript: javaScript, Go: go, GDScript: gdScript, "C#": cSharp };

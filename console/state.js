@@ -30,20 +30,25 @@ const REQUEST_TIMEOUT = 30_000;
 // An epoch has 64 bits, which a number would round, so it becomes a string.
 const parseJSON = (text) => JSON.parse(text.replace(/"epoch": ?(\d+)/g, '"epoch":"$1"'));
 
-/** Calls the admin API. The URL is relative, so the console also works under a reverse proxy's path prefix. */
-export async function request(method, path, body) {
+/**
+ * Calls the admin API. The URL is relative, so the console also works under a reverse proxy's path prefix.
+ * @param {string} method @param {string} path @param {unknown} [body]
+ * @param {{ parse?: (text: string) => any, signal?: AbortSignal }} [options] users' data needs another `parse`, as the default alters epochs
+ */
+export async function request(method, path, body, { parse = parseJSON, signal } = {}) {
+  const timeout = AbortSignal.timeout(REQUEST_TIMEOUT);
   const response = await fetch(`v1/${path}`, {
     method,
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify(body),
-    signal: AbortSignal.timeout(REQUEST_TIMEOUT),
+    signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
   }).catch(() => {
     throw new Error(`no response from ${location.host}; check that the node is running`);
   });
-  const result = await response.text().then(parseJSON).catch(() => undefined);
+  const result = await response.text().then(parse).catch(() => undefined);
   if (response.ok) return result;
   const message = result?.error?.message ?? `status ${response.status} from ${location.host}; check the node and its proxy`;
-  throw Object.assign(new Error(message), { status: response.status });
+  throw Object.assign(new Error(message), { status: response.status, code: result?.error?.code });
 }
 
 /** Runs a user's action, and shows a failure at the top of the page. */

@@ -19,12 +19,18 @@ import (
 
 func readConsoleFiles() (map[string][]byte, error) {
 	files := map[string][]byte{"trunkline.js": js.Client()}
-	return files, fs.WalkDir(console.Files, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() {
-			files[name], err = console.Files.ReadFile(name)
+	for _, source := range []fs.FS{console.Files, js.Link} {
+		err := fs.WalkDir(source, ".", func(name string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() {
+				files[name], err = fs.ReadFile(source, name)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
 		}
-		return err
-	})
+	}
+	return files, nil
 }
 
 // appBySecret returns the app that has a secret with the given fingerprint. With --apps open, it also accepts an unlisted app whose ID is

@@ -1,0 +1,109 @@
+// Reads a typed room through its backend. A read loads the room, and reaches a plain room's `request` handler as a GET.
+
+import { redraw, request, state, withQuery } from "./state.js";
+
+/**
+ * @typedef {{ id: string, name: string, key?: string, status: string, input?: unknown, at?: number, attempts: number, error?: string }} Task
+ * @typedef {{ at: number, function: string, user?: string, message: string }} RoomError
+ * @typedef {{
+ *   kind: string, version: number, phase: string, state: unknown, online: string[], alarmAt: number | null, tasks: Task[],
+ *   errors: RoomError[], calls: string[],
+ * }} Snapshot
+ * @typedef {{ code?: string, message: string }} Problem an error of the admin API
+ */
+
+/** The pause after a read is a multiple of its duration, so that a large state or a busy room is read less often. */
+const PAUSE_FACTOR = 4;
+const MAX_PAUSE = 10_000, PAUSE_AFTER_FAILURE = 3000;
+/** The codes of the errors that a retry would only repeat. */
+const LASTING = ["no_inspector", "disabled", "not_found", "too_big"];
+
+/** @type {Inspector | undefined} */
+let current;
+
+/** Returns the inspector of a room. Only the last room's is kept. @param {string} app @param {string} room a name or an ID */
+export function inspectorOf(app, room) {
+  if (current?.app !== app || current.room !== room) {
+    current?.cancel();
+    current = new Inspector(app, room);
+  }
+  return current;
+}
+
+/**
+ * Reports whether an app has a backend with a store, which typed rooms need. Only such a backend has a `storeScan` or another store.
+ * @param {string} app
+ */
+export function mayHaveTypedRooms(app) {
+  /** @type {{ backends?: { appId: string, storeScan?: object, otherStore?: boolean }[], samples?: { backends: number }[] }} */
+  const { backends = [], samples = [] } = state.live ?? {};
+  const isTruncated = backends.length < (samples.at(-1)?.backends ?? 0);
+  return isTruncated || backends.some(({ appId, storeScan, otherStore }) => appId === app && (storeScan || otherStore));
+}
+
+export class Inspector {
+  /** The last successful read. @type {Snapshot | undefined} */
+  snapshot;
+  /** When `snapshot` arrived, in Unix milliseconds. */
+  readAt = 0;
+  /** Why the last read failed. @type {Problem | undefined} */
+  problem;
+  /** @type {{ since: number, controller: AbortController } | undefined} */
+  running;
+  /** Whether the room has responded as a typed room. */
+  isTyped = false;
+  #due = 0;
+  /** The room's epoch at the last read. @type {unknown} */
+  #epoch;
+
+  /** @param {string} app @param {string} room */
+  constructor(app, room) {
+    this.app = app;
+    this.room = room;
+  }
+
+  /** Whether polling has stopped. A room of unknown type gets no retry, because the request may have made its plain handler throw. */
+  get hasStopped() {
+    return Boolean(this.problem) && (!this.isTyped || LASTING.includes(this.problem?.code ?? ""));
+  }
+
+  /**
+   * Reads a loaded room if a read is due. If polling has stopped, a typed room is read once after each load, as after a deploy.
+   * @param {unknown} epoch changes with each load of the room
+   */
+  poll(epoch) {
+    if (this.running || performance.now() < this.#due) return;
+    if (this.hasStopped ? !this.isTyped || epoch === this.#epoch : !this.isTyped && !mayHaveTypedRooms(this.app)) return;
+    this.#epoch = epoch;
+    void this.read();
+  }
+
+  /** Reads the room, unless a read is running. It never rejects. */
+  async read() {
+    if (this.running) return;
+    const since = performance.now(), controller = new AbortController();
+    this.running = { since, controller };
+    try {
+      // The room is in the query, because a browser would resolve a name such as ".." in the path.
+      const path = withQuery("rooms/-/inspect", { room: this.room, app: this.app });
+      this.snapshot = await request("GET", path, undefined, { parse: JSON.parse, signal: controller.signal });
+      this.readAt = Date.now();
+      this.problem = undefined;
+      this.isTyped = true;
+    } catch (error) {
+      this.problem = /** @type {Problem} */ (error);
+      const { code = "" } = this.problem;
+      if (LASTING.includes(code)) this.snapshot = undefined;
+      if (code === "disabled" || code === "not_found") this.isTyped = true;
+      if (code === "no_inspector") this.isTyped = false;
+    }
+    const pause = Math.max(PAUSE_FACTOR * (performance.now() - since), this.problem ? PAUSE_AFTER_FAILURE : 0);
+    this.#due = performance.now() + Math.min(pause, MAX_PAUSE);
+    this.running = undefined;
+    redraw();
+  }
+
+  cancel() {
+    this.running?.controller.abort();
+  }
+}
