@@ -124,8 +124,8 @@ function callForm(player) {
   }
   const verbatim = { autocapitalize: "off", spellcheck: "false" };
   return form(call,
-    field("name", "Call", { ...verbatim, list: "calls", required: true }),
-    field("input", "Input as JSON, if any", verbatim),
+    field("name", "Call name", { ...verbatim, list: "calls", required: true }),
+    field("input", "JSON input", verbatim),
     h("button.primary", player.status === "closed" ? "Join and call" : "Call"));
 }
 
