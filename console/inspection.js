@@ -28,7 +28,7 @@ function isOnScreen() {
 
 /** Refreshes the panel if it is on the screen and its room is loaded. @param {Inspector} inspector @param {Room} room */
 export function pollInspection(inspector, room) {
-  if (isLoaded(room) && isOnScreen()) inspector.poll(room.epoch);
+  if (isLoaded(room) && isOnScreen()) inspector.poll(room);
 }
 
 /** @param {Inspector} inspector @param {Room} room */

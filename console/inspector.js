@@ -23,6 +23,7 @@ let current;
 
 /** Returns the inspector of a room. Only the last room's is kept. @param {string} app @param {string} room a name or an ID */
 export function inspectorOf(app, room) {
+  if (current?.room === room) current.app ||= app; // the app of an unloaded room may be unknown until it loads
   if (current?.app !== app || current.room !== room) {
     current?.cancel();
     current = new Inspector(app, room);
@@ -68,12 +69,15 @@ export class Inspector {
   }
 
   /**
-   * Reads a loaded room if a read is due. If polling has stopped, a typed room is read once after each load, as after a deploy.
-   * @param {unknown} epoch changes with each load of the room
+   * Reads a loaded room if a read is due. If polling has stopped, a typed room is read once after each load, as after a deploy, and a
+   * missing one while it has players who may create it.
+   * @param {{ epoch?: string, sessions: number }} room its epoch changes with each load
    */
-  poll(epoch) {
-    if (this.running || performance.now() < this.#due) return;
-    if (this.hasStopped ? !this.isTyped || epoch === this.#epoch : !this.isTyped && !mayHaveTypedRooms(this.app)) return;
+  poll({ epoch, sessions }) {
+    if (this.hasStopped) this.#epoch ??= epoch; // the read that the operator asked for has loaded the room
+    const mayHaveChanged = epoch !== this.#epoch || this.problem?.code === "not_found" && sessions > 0;
+    const isWanted = this.isTyped ? !this.hasStopped || mayHaveChanged : !this.problem && mayHaveTypedRooms(this.app);
+    if (!isWanted || this.running || performance.now() < this.#due) return;
     this.#epoch = epoch;
     void this.read();
   }

@@ -68,6 +68,13 @@ func (w *typedFixture) openPage(page, room string) *harness.Tab {
 	return w.open(consoleURL(w.node, page+"?room="+room))
 }
 
+// openStory joins story:1 in the playground, and then opens that room's page.
+func (w *typedFixture) openStory() (play, room *harness.Tab) {
+	play = w.openPage("play", "story:1")
+	play.WaitText("#view-1 .leaf", "count: 0")
+	return play, w.openPage("room", "story:1")
+}
+
 // makeCall submits the first player's call form.
 func makeCall(tab *harness.Tab, name, input string) {
 	tab.WaitUntil(fmt.Sprintf(`$("#player-1 [name=input]").value = %q, true`, input))
@@ -105,8 +112,7 @@ func TestConsoleWithTypedRooms(t *testing.T) {
 func testTypedCallsAndHostileText(t *testing.T, browser *harness.Browser) {
 	w := newTypedFixture(t, browser)
 	w.startBackend("first", "inspect")
-	play, room := w.openPage("play", "story:1"), w.openPage("room", "story:1")
-	play.WaitText("#view-1 .leaf", "count: 0")
+	play, room := w.openStory()
 	play.WaitUntil(`$$("#calls option").some(({ value }) => value === "add") && !$("#request")`)
 	play.WaitText("pre", `game.story("1")`)
 	play.Click("#player-2 button", "Join")
@@ -155,15 +161,16 @@ func testTypedCallsAndHostileText(t *testing.T, browser *harness.Browser) {
 func testLargeState(t *testing.T, browser *harness.Browser) {
 	w := newTypedFixture(t, browser)
 	w.startBackend("first", "inspect")
-	play, room := w.openPage("play", "story:1"), w.openPage("room", "story:1")
+	play, room := w.openStory()
 	makeCall(play, "grow", "")
-	for _, label := range []string{"items 20,000 items", "10000 … 19999", "19900 … 19999", "19999 1 key", "long 100,000 characters", "deep"} {
-		room.Click(".json button[aria-expanded=false]", label)
-	}
-	room.WaitText(".json .leaf", `label: "item 19999"`)
+	room.Click(".json button", "deep")
 	// Each poll expands one more level.
 	room.WaitUntil(`$$(".json [aria-expanded=false]").find((button) => button.textContent.startsWith("next"))?.click(),
 		$$(".json .leaf").some((leaf) => leaf.textContent === 'next: "bottom"')`)
+	for _, label := range []string{"items 20,000 items", "10000 … 19999", "19900 … 19999", "19999 1 key", "long 100,000 characters"} {
+		room.Click(".json button[aria-expanded=false]", label)
+	}
+	room.WaitText(".json .leaf", `label: "item 19999"`)
 	room.WaitUntil(`$$("#inspection *").length < 3000 && $("#inspection").textContent.length < 60000`)
 
 	room.WaitUntil(`getSelection().selectAllChildren($(".json .leaf")), true`)
@@ -181,8 +188,12 @@ func testLargeState(t *testing.T, browser *harness.Browser) {
 func testInspectorPolling(t *testing.T, browser *harness.Browser) {
 	w := newTypedFixture(t, browser)
 	w.startBackend("first", "inspect")
-	makeCall(w.openPage("play", "story:1"), "add", "1")
 	room := w.openPage("room", "story:1")
+	room.AllowFailedRequests = true
+	room.Click("#inspection button", "Load and inspect")
+	room.WaitText("#inspection p", "the room does not exist")
+	checkNoInspection(t, room)
+	makeCall(w.openPage("play", "story:1"), "add", "1")
 	room.WaitText(".json .leaf", "count: 1")
 
 	room.WaitUntil(`globalThis.delay = new Promise((resolve) => globalThis.resume = resolve)`)
@@ -206,7 +217,7 @@ func testInspectorPolling(t *testing.T, browser *harness.Browser) {
 func testInspectionThroughAKill(t *testing.T, browser *harness.Browser) {
 	w := newTypedFixture(t, browser)
 	first := w.startBackend("first", "inspect")
-	play, room := w.openPage("play", "story:1"), w.openPage("room", "story:1")
+	play, room := w.openStory()
 	play.AllowFailedRequests, room.AllowFailedRequests = true, true // a request may be in flight during a kill
 	makeCall(play, "add", "1")
 	room.WaitText(".json .leaf", "count: 1")
@@ -236,7 +247,7 @@ func testInspectionThroughAKill(t *testing.T, browser *harness.Browser) {
 func testInspectionOff(t *testing.T, browser *harness.Browser) {
 	w := newTypedFixture(t, browser)
 	first := w.startBackend("first")
-	play, room := w.openPage("play", "story:1"), w.openPage("room", "story:1")
+	play, room := w.openStory()
 	play.AllowFailedRequests, room.AllowFailedRequests = true, true
 	makeCall(play, "add", "3")
 	play.WaitText("#view-1 .leaf", "count: 3")

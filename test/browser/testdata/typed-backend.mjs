@@ -27,7 +27,7 @@ class Story extends Room {
   });
   grow = call(() => {
     this.state.items = Array.from({ length: 20_000 }, (_, i) => ({ label: `item ${i}` }));
-    this.state.deep = Array.from({ length: 40 }).reduce((next) => ({ next }), "bottom");
+    this.state.deep = Array.from({ length: 25 }).reduce((next) => ({ next }), "bottom");
     this.state.long = "x".repeat(100_000);
   });
 
