@@ -1,7 +1,7 @@
 // The panel on a room's page that shows a typed room's state, online users, alarm, tasks and recent errors.
 
 import { h } from "./dom.js";
-import { mayHaveTypedRooms } from "./inspector.js";
+import { hasTypedKind } from "./inspector.js";
 import { hasSelection, JSONTree, preview, printable } from "./json.js";
 import { redraw } from "./state.js";
 import { count, formatNumber, table, timestamp } from "./widgets.js";
@@ -39,7 +39,7 @@ export function inspectionPanel(inspector, room) {
   if (!isHeld) display.snapshot = inspector.snapshot;
 
   const { problem, running, snapshot } = inspector;
-  const isPolled = isLoaded(room) && !inspector.hasStopped && (inspector.isTyped || mayHaveTypedRooms(inspector.app));
+  const isPolled = isLoaded(room) && !inspector.hasStopped && (inspector.isTyped || hasTypedKind(inspector.app, inspector.room));
   const note = isHeld ? "paused while text is selected" : freshness(inspector, isPolled);
   const hint = isLoaded(room) ? "Only typed rooms show their state here." : "Inspecting a typed room loads it on a backend.";
   function onclick() {

@@ -1,6 +1,7 @@
-// Reads a typed room through its backend. A read loads the room, and reaches a plain room's `request` handler as a GET.
+// Reads a typed room through its backend. A read loads the room, and would reach a plain room's `request` handler as a server's
+// GET, so the first read of each kind needs a click.
 
-import { redraw, request, state, withQuery } from "./state.js";
+import { redraw, request, withQuery } from "./state.js";
 
 /**
  * @typedef {{ id: string, name: string, key?: string, status: string, input?: unknown, at?: number, attempts: number, error?: string }} Task
@@ -31,15 +32,24 @@ export function inspectorOf(app, room) {
   return current;
 }
 
-/**
- * Reports whether an app has a backend with a store, which typed rooms need. Only such a backend has a `storeScan` or another store.
- * @param {string} app
- */
-export function mayHaveTypedRooms(app) {
-  /** @type {{ backends?: { appId: string, storeScan?: object, otherStore?: boolean }[], samples?: { backends: number }[] }} */
-  const { backends = [], samples = [] } = state.live ?? {};
-  const isTruncated = backends.length < (samples.at(-1)?.backends ?? 0);
-  return isTruncated || backends.some(({ appId, storeScan, otherStore }) => appId === app && (storeScan || otherStore));
+/** @param {string} app @param {string} room */
+const keyOfKind = (app, room) => `typed-kind ${app} ${room.split(":")[0]}`;
+
+/** Reports whether this browser has inspected a typed room of the same kind. @param {string} app @param {string} room */
+export function hasTypedKind(app, room) {
+  try {
+    return localStorage.getItem(keyOfKind(app, room)) !== null;
+  } catch { // storage is blocked
+    return false;
+  }
+}
+
+/** @param {string} app @param {string} room @param {boolean} isTyped */
+function rememberKind(app, room, isTyped) {
+  try {
+    if (isTyped) localStorage.setItem(keyOfKind(app, room), "");
+    else localStorage.removeItem(keyOfKind(app, room));
+  } catch { /* storage is blocked */ }
 }
 
 export class Inspector {
@@ -76,7 +86,7 @@ export class Inspector {
   poll({ epoch, sessions }) {
     if (this.hasStopped) this.#epoch ??= epoch; // the read that the operator asked for has loaded the room
     const mayHaveChanged = epoch !== this.#epoch || this.problem?.code === "not_found" && sessions > 0;
-    const isWanted = this.isTyped ? !this.hasStopped || mayHaveChanged : !this.problem && mayHaveTypedRooms(this.app);
+    const isWanted = this.isTyped ? !this.hasStopped || mayHaveChanged : !this.problem && hasTypedKind(this.app, this.room);
     if (!isWanted || this.running || performance.now() < this.#due) return;
     this.#epoch = epoch;
     void this.read();
@@ -101,6 +111,7 @@ export class Inspector {
       if (code === "disabled" || code === "not_found") this.isTyped = true;
       if (code === "no_inspector") this.isTyped = false;
     }
+    rememberKind(this.app, this.room, this.isTyped || this.problem?.code !== "no_inspector" && hasTypedKind(this.app, this.room));
     const pause = Math.max(PAUSE_FACTOR * (performance.now() - since), this.problem ? PAUSE_AFTER_FAILURE : 0);
     this.#due = performance.now() + Math.min(pause, MAX_PAUSE);
     this.running = undefined;

@@ -2,7 +2,7 @@
 // the tab shows other pages.
 
 import { h } from "./dom.js";
-import { inspectorOf, mayHaveTypedRooms } from "./inspector.js";
+import { hasTypedKind, inspectorOf } from "./inspector.js";
 import { Player } from "./player.js";
 import { clearRequest, requestCard } from "./requester.js";
 import { SNIPPETS, TYPED_SNIPPETS } from "./snippets.js";
@@ -36,10 +36,11 @@ function join(player) {
 
 export const dataIsOptional = true;
 
-/** Asks the room once whether it is typed, and for the names of its calls. It waits for a player, so that the request loads no room. */
+/** Asks a typed room once for the names of its calls. It waits for a player, so that the request loads no room. */
 export async function load() {
   const isLoaded = players.some((player) => player.status === "connected" && !player.room.waiting);
-  if (!needsInspection || protocol === "messages" || !isLoaded || !mayHaveTypedRooms(app)) return;
+  const isTyped = protocol ? protocol === "calls" : hasTypedKind(app, room);
+  if (!needsInspection || !isTyped || !isLoaded) return;
   const inspector = inspectorOf(app, room);
   if (inspector.running) return;
   needsInspection = false;

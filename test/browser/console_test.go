@@ -110,7 +110,6 @@ func testAlarmOfARoom(t *testing.T, browser *harness.Browser) {
 
 	const showsAlarm = `$("p.muted time")?.dateTime === "2100-06-01T00:00:00.000Z"`
 	tab := browser.OpenWindow(t, consoleURL(node, "room?room=auction"))
-	tab.AllowFailedRequests = true // a room with a store is asked once for its inspector
 	tab.WaitText(".figure", "Players1")
 	tab.WaitText(".figure", "no game loop")
 	tab.WaitUntil(showsAlarm)

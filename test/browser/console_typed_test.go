@@ -41,6 +41,7 @@ type typedFixture struct {
 	browser *harness.Browser
 	node    *harness.Node
 	store   string
+	isNew   bool // whether the browser has never inspected a story or a match
 }
 
 func newTypedFixture(t *testing.T, browser *harness.Browser) *typedFixture {
@@ -59,6 +60,10 @@ func (w *typedFixture) startBackend(name string, args ...string) *harness.Proces
 func (w *typedFixture) open(url string) *harness.Tab {
 	tab := w.browser.OpenPrivateWindow(w.t, "about:blank")
 	tab.Call("Page.addScriptToEvaluateOnNewDocument", harness.Params{"source": countRequests}, nil)
+	if !w.isNew {
+		source := fmt.Sprintf(`for (const kind of ["story", "match"]) localStorage.setItem("typed-kind %s " + kind, "")`, harness.DevApp.ID)
+		tab.Call("Page.addScriptToEvaluateOnNewDocument", harness.Params{"source": source}, nil)
+	}
 	tab.Call("Emulation.setDeviceMetricsOverride", harness.Params{"width": 1200, "height": 900, "deviceScaleFactor": 1, "mobile": false}, nil)
 	tab.Call("Page.navigate", harness.Params{"url": url}, nil)
 	return tab
@@ -99,7 +104,7 @@ func TestConsoleWithTypedRooms(t *testing.T) {
 		"polling":                testInspectorPolling,
 		"backend kill":           testInspectionThroughAKill,
 		"inspection off":         testInspectionOff,
-		"plain rooms":            testPlainRoomsAreInspectedOnce,
+		"first inspection":       testFirstInspectionNeedsAClick,
 		"share link":             testShareLinkSeesNoState,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -269,8 +274,9 @@ func testInspectionOff(t *testing.T, browser *harness.Browser) {
 	play.WaitUntil(`$("#calls option")`)
 }
 
-func testPlainRoomsAreInspectedOnce(t *testing.T, browser *harness.Browser) {
+func testFirstInspectionNeedsAClick(t *testing.T, browser *harness.Browser) {
 	w := newTypedFixture(t, browser)
+	w.isNew = true
 	backend := w.startBackend("first", "inspect")
 	tabs := map[string]*harness.Tab{}
 	for name, want := range map[string]string{"plain:sturdy": "This room has no inspector", "plain:fragile": "inspect"} {
@@ -278,21 +284,30 @@ func testPlainRoomsAreInspectedOnce(t *testing.T, browser *harness.Browser) {
 		harness.WaitNext(t, "the join", &harness.DevApp.Connect(t, config).Connects)
 		tabs[name] = w.openPage("room", name)
 		tabs[name].AllowFailedRequests = true
+		tabs[name].WaitUntil(`counts.why >= 2 && counts.inspect === 0`)
+		tabs[name].Click("#inspection button", "Inspect")
 		tabs[name].WaitUntil(`counts.inspect && !counts.open`)
 		tabs[name].WaitText("#inspection p", want)
 	}
 	for name, tab := range tabs {
-		tab.WaitUntil(`counts.why >= 6`) // longer than the pause before a retry
+		tab.WaitUntil(`counts.why >= 7`) // longer than the pause before a retry
 		if got := strings.Count(backend.Log(), "request to "+name+": "); got != 1 {
 			t.Errorf("%s got %d requests, want 1", name, got)
 		}
 	}
 
 	play := w.openPage("play", "plain:sturdy")
-	play.AllowFailedRequests = true
-	play.WaitUntil(`counts.inspect && !counts.open`)
 	play.Submit("#player-1 [name=message]", "hello")
 	play.WaitText("#player-1 .received", "hello")
+	play.WaitUntil(`counts.inspect === 0`)
+
+	// One inspected room reveals its kind.
+	play.Submit("[name=room]", "story:1")
+	play.WaitText("pre", "story:1")
+	play.WaitUntil(`$("#protocol").value = "calls", $("#protocol").dispatchEvent(new Event("change"))`)
+	play.WaitUntil(`$("#calls option")`)
+	play.Submit("[name=room]", "story:2")
+	play.WaitText("pre", `game.story("2")`)
 }
 
 func testShareLinkSeesNoState(t *testing.T, browser *harness.Browser) {
