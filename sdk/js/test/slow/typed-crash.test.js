@@ -1,148 +1,97 @@
-// Typed rooms with the real client and with backends that are processes. TRUNKLINE_SEED repeats the faults of a run.
+// Typed rooms with the real clients and with backends that are processes. TRUNKLINE_SEED repeats the faults of a run.
 
 import assert from "node:assert/strict";
-import { execFile, fork } from "node:child_process";
-import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { join } from "node:path";
 import { test } from "node:test";
-import { isDeepStrictEqual, promisify } from "node:util";
 import WebSocket from "ws";
-import { directoryBucket, issueToken, readRoom } from "../../backend/backend.js";
+import { issueToken } from "../../backend/backend.js";
 import { connect } from "../../rooms/page/client.js";
-import { BINARY, startNode, until } from "../node.js";
-import { tempDir } from "../stores.js";
-import { idOf, seeded } from "../typed.js";
+import { startNode, until } from "../node.js";
+import { seeded } from "../typed.js";
+import { Page, Server, tokensOf } from "./typed-callers.js";
+import { Fleet } from "./typed-fleet.js";
 
 const FAULTS = ["before", "after", "move", "before", "after", "stop", "after", "move"];
 const USERS = ["ann", "bob", "joe"], ROOMS = ["1", "2"], CALLS_BETWEEN_FAULTS = 250;
+/** How a task of each plan ends, unless it is cancelled. */
+const OUTCOMES = { plain: "done", delayed: "done", flaky: "done", timer: "rang", broken: "an outage", refusing: "declined" };
 
-const tokensOf = (log) => log.map(([, , token]) => token);
-
-/** An app with two backends, each of which is replaced when it ends. */
-class Fleet {
-  secret = randomUUID();
-  app = createHash("sha256").update(this.secret).digest("hex");
-  #backends = new Map();
-  #started = 0;
-
-  constructor(t, node, isOptimistic) {
-    this.node = node;
-    this.isOptimistic = isOptimistic;
-    t.after(() => Promise.all([...this.#backends.values()].map((child) => child.kill("SIGKILL") && once(child, "exit"))));
-    this.folder = tempDir(t);
-  }
-
-  async fill() {
-    while (this.#backends.size < 2) await this.#start();
-  }
-
-  async #start() {
-    const name = `backend-${++this.#started}`;
-    const env = { NODE_URL: `http://${this.node.client}`, APP_SECRET: this.secret, STORE_DIR: this.folder, BACKEND_NAME: name };
-    env.OPTIMISTIC = String(this.isOptimistic);
-    const child = fork(join(import.meta.dirname, "typed-backend.js"), { env, execArgv: [] });
-    this.#backends.set(name, child);
-    child.on("exit", () => this.#backends.delete(name));
-    await once(child, "message");
-  }
-
-  async inflict(fault, room) {
-    if (fault === "move") return this.#command("rooms", "move", room);
-    const children = [...this.#backends.values()], ended = Promise.race(children.map((child) => once(child, "exit")));
-    const tell = (moment) => children.forEach((child) => child.connected && child.send(moment, () => {}));
-    if (fault === "stop") (await until(() => this.#backendOf(room))).kill("SIGTERM");
-    else tell(fault);
-    await ended;
-    tell("never");
-    await this.fill();
-  }
-
-  async #backendOf(room) {
-    return this.#backends.get(JSON.parse(await this.#command("rooms", "why", room, "--json")).room.backendName);
-  }
-
-  async stored(name) {
-    const content = (await readRoom(directoryBucket(this.folder), idOf(this.secret, name)))?.content;
-    return content && JSON.parse(String(content)).state;
-  }
-
-  async #command(...args) {
-    return (await promisify(execFile)(BINARY, [...args, "--app", this.app, "--admin", this.node.admin])).stdout;
-  }
+async function fill(fleet) {
+  while (fleet.backends.size < 2) await fleet.start();
 }
 
-/** One user in one room. It keeps every view and outcome. A player calls in bursts until it is stopped, and a spectator never calls. */
-class Page {
-  outcomes = [];
-  views = [];
-  isStopped = false;
-
-  constructor(user, room, handle, random) {
-    Object.assign(this, { user, room, handle });
-    handle.subscribe(() => handle.state && this.views.push(handle.state));
-    this.done = random && this.#play(random);
-  }
-
-  close() {
-    this.isStopped = true;
-    return this.handle.close();
-  }
-
-  async #play(random) {
-    for (let number = 0; !this.isStopped;) {
-      await Promise.all(Array.from({ length: 1 + Math.floor(random() * 30) }, () => this.#call(++number)));
-    }
-  }
-
-  async #call(number) {
-    try {
-      const result = await this.handle.roll(number);
-      this.outcomes.push({ number, result, shown: this.handle.state.count });
-    } catch (error) {
-      this.outcomes.push({ number, error: error.code ?? error.outcome ?? error });
-    }
-  }
-
-  checkResults(log) {
-    const entries = log.map(([user, number, token], i) => ({ user, number, result: { token, count: i + 1 } })).filter(({ user }) => user === this.user);
-    const succeeded = this.outcomes.filter(({ result }) => result).sort((a, b) => a.number - b.number);
-    assert.deepEqual([...new Set(this.outcomes.map(({ error }) => error))].sort(), ["failed", "unlucky", undefined]);
-    assert.deepEqual(succeeded.map(({ number, result }) => ({ user: this.user, number, result })), entries);
-    for (const { result, shown } of succeeded) assert.ok(shown >= result.count, "a call has resolved before its view");
-  }
-
-  viewOf(log) {
-    const own = log.findLast(([user]) => user === this.user);
-    return { count: log.length, recent: tokensOf(log.slice(-3)), ...own && { own } };
-  }
-
-  /** Checks that each view was a stored state, and that none went back. */
-  checkCommittedViews(log) {
-    for (const [i, view] of this.views.entries()) {
-      assert.deepEqual(view, this.viewOf(log.slice(0, view.count)));
-      assert.ok(view.count >= (this.views[i - 1]?.count ?? 0), "a view has gone back");
-    }
-  }
-
-  /** Whether the page has seen a roll that a crash took back. */
-  sawLostRoll(log) {
-    return this.views.some(({ count, recent }) => !isDeepStrictEqual(recent, tokensOf(log.slice(0, count).slice(-3))));
-  }
+async function inflict(fleet, fault, room) {
+  if (fault === "move") return fleet.command("rooms", "move", room);
+  const children = [...fleet.backends.values()], ended = Promise.race(children.map((child) => once(child, "exit")));
+  const tell = (moment) => children.forEach((child) => child.connected && child.send(moment, () => {}));
+  if (fault === "stop") (await fleet.backendOf(room)).kill("SIGTERM");
+  else tell(fault);
+  await ended;
+  tell("never");
+  await fill(fleet);
 }
 
-/** Plays through all faults, and checks every result and post. It returns each page with the stored log of its room. */
+/** Compares a room's stored tasks with the attempts that the backends have noted. It returns the plain tasks whose work was repeated. */
+function checkTasks({ started, ended }, attempts) {
+  const byToken = new Map(started.map(([token]) => [token, []])), ends = new Map();
+  for (const attempt of attempts) {
+    assert.ok(byToken.has(attempt.token), "work began for a task whose start was never stored");
+    byToken.get(attempt.token).push(attempt);
+  }
+  for (const [token, ...end] of ended) {
+    assert.ok(!ends.has(token), `a task has ended twice: ${ends.get(token)} and ${end}`);
+    ends.set(token, end);
+  }
+  assert.deepEqual([...ends.keys()].sort(), [...byToken.keys()].sort());
+
+  for (const [token, plan, earliest] of started) {
+    const own = byToken.get(token), [outcome, result] = ends.get(token);
+    assert.ok(own.every(({ id }) => id === own[0].id), "a task's ID has changed");
+    assert.equal(new Set(own.map(({ attempt }) => attempt)).size, own.length, "an attempt began before it was counted in the store");
+    assert.ok(own.every(({ at }) => at >= earliest), "work began before its delay had passed");
+    if (outcome !== "cancelled") assert.equal(outcome, OUTCOMES[plan]);
+    if (outcome === "done") assert.equal(result, own.toSorted((a, b) => a.attempt - b.attempt).at(-1).result);
+    if (outcome === "rang") assert.ok(result >= earliest, "a timer rang early");
+  }
+  return started.filter(([token, plan]) => plan === "plain" && byToken.get(token).length > 1);
+}
+
+/** Checks the servers' calls and the tasks of all rooms, and that the faults have made both repeat. */
+async function checkServersAndTasks(t, fleet, servers) {
+  const calls = [], work = [], outcomes = [];
+  for (const server of servers) {
+    const name = `dice:${server.room}`;
+    server.checkResults((await fleet.stored(name)).state.credits);
+    calls.push(...server.repeatedByCrash(fleet.journal(name, "credit")));
+
+    const { state } = await until(() => fleet.stored(name).then((record) => !record.tasks && record));
+    work.push(...checkTasks(state, fleet.journal(name, "work")));
+    outcomes.push(...state.ended.map(([, outcome]) => outcome));
+  }
+
+  const total = servers.reduce((sum, server) => sum + server.outcomes.size, 0);
+  t.diagnostic(`crashes repeated ${calls.length} of ${total} servers' calls, and the work of ${work.length} of ${outcomes.length} tasks`);
+  assert.deepEqual(new Set(calls.map((name) => name.split(" ")[0])), new Set(["keyed", "plain"]), "no crash repeated a call of each kind");
+  assert.ok(work.length > 0, "no fault repeated a task's work");
+  assert.deepEqual(new Set(outcomes), new Set([...Object.values(OUTCOMES), "cancelled"]));
+}
+
+/** Plays through all faults, and checks every result, task and post. It returns each page with the stored log of its room. */
 async function playThroughFaults(t, { isOptimistic }) {
-  const seed = process.env.TRUNKLINE_SEED ?? "1", random = seeded(seed), fleet = new Fleet(t, await startNode(), isOptimistic);
-  await fleet.fill();
+  const seed = process.env.TRUNKLINE_SEED ?? "1", random = seeded(seed);
+  const pages = [], servers = [];
+  t.after(() => Promise.all(pages.map((page) => page.close())));
+  t.after(() => servers.forEach((server) => server.isStopped = true));
+  const fleet = new Fleet(t, await startNode(), "typed-backend.js", { OPTIMISTIC: String(isOptimistic) });
+  await fill(fleet);
 
-  const pages = [];
   async function enter(user, plays) {
-    const game = await connect({ nodes: `http://${fleet.node.client}`, app: fleet.app, token: issueToken(fleet.secret, { user }), WebSocket });
+    const game = await connect({ nodes: fleet.url, app: fleet.app, token: issueToken(fleet.secret, { user }), WebSocket });
     pages.push(...ROOMS.map((room) => new Page(user, room, game.dice(room), plays && seeded(`${seed} ${user} ${room}`))));
   }
-  t.after(() => Promise.all(pages.map((page) => page.close())));
   for (const user of USERS) await enter(user, true);
+  const client = fleet.connectServer();
+  servers.push(...ROOMS.map((room) => new Server(client, room, seeded(`${seed} server ${room}`))));
   const counts = () => ROOMS.map((room) => pages.reduce((sum, page) => sum + (page.room === room ? page.outcomes.length : 0), 0));
   const play = (before = counts()) => until(() => counts().every((count, i) => count >= before[i] + CALLS_BETWEEN_FAULTS / ROOMS.length));
 
@@ -150,29 +99,33 @@ async function playThroughFaults(t, { isOptimistic }) {
   for (const [i, fault] of faults.entries()) {
     await play();
     if (i % 3 === 0) await enter(`spectator-${i}`, false); // the join races the fault
-    await fleet.inflict(fault, `dice:${ROOMS[Math.floor(random() * ROOMS.length)]}`);
+    await inflict(fleet, fault, `dice:${ROOMS[Math.floor(random() * ROOMS.length)]}`);
   }
   await play();
-  for (const page of pages) page.isStopped = true;
-  await Promise.all(pages.map(({ done }) => done));
+  for (const caller of [...pages, ...servers]) caller.isStopped = true;
+  await Promise.all([...pages, ...servers].map(({ done }) => done));
   t.diagnostic(`seed ${seed}: ${counts().join(" and ")} calls, and the faults ${faults.join(", ")}`);
 
   const played = [];
   for (const room of ROOMS) {
-    const { log } = await fleet.stored(`dice:${room}`);
+    const { log } = (await fleet.stored(`dice:${room}`)).state;
     for (const page of pages.filter((page) => page.room === room)) {
       if (page.done) page.checkResults(log);
       await until(() => page.handle.state?.count >= log.length);
       played.push({ page, log });
     }
-    await until(async () => (await fleet.stored(`ledger:${room}`))?.tokens.length >= log.length);
-    assert.deepEqual((await fleet.stored(`ledger:${room}`)).tokens, tokensOf(log));
+    await until(async () => (await fleet.stored(`ledger:${room}`))?.state.tokens.length >= log.length);
+    assert.deepEqual((await fleet.stored(`ledger:${room}`)).state.tokens, tokensOf(log));
   }
+  await checkServersAndTasks(t, fleet, servers);
   return played;
 }
 
 test("every result and every view of thousands of calls match the store, through kills, moves and a slow store", { timeout: 300_000 }, async (t) => {
-  for (const { page, log } of await playThroughFaults(t, { isOptimistic: false })) page.checkCommittedViews(log);
+  for (const { page, log } of await playThroughFaults(t, { isOptimistic: false })) {
+    page.checkCommittedViews(log);
+    if (page.done) page.checkCommittedPeeks(log);
+  }
 });
 
 test("in optimistic rooms, results are exact and views converge, through kills, moves and a slow store", { timeout: 300_000 }, async (t) => {
