@@ -60,6 +60,19 @@ func TestOlderTypeScriptProgramsWork(t *testing.T) {
 	}
 }
 
+// The clients of 2b01da55 work with the later features of typed rooms, and its backends reject tasks and server calls without
+// losing either.
+//
+// Proves rule 29.4.
+func TestOlderTypedRoomsMixWithTasksAndServerCalls(t *testing.T) {
+	t.Parallel()
+	testenv.NeedTools(t, "node")
+	testenv.CountsMessages(t)
+	old := testenv.CheckOut(t, "2b01da55")
+	linkPackages(t, filepath.Join(old, "sdk/js"), old)
+	run(t, ".", "env", "TRUNKLINE="+harness.Binary(t), "node", "testdata/typed-features.test.mjs", old)
+}
+
 // typedClient is a running testdata/typed-client.mjs.
 type typedClient struct {
 	input  io.Writer
