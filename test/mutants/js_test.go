@@ -36,7 +36,7 @@ var jsMutants = []mutant{
 	{"JS: a task leaves in the commit of its result", "sdk/js/rooms/server/task-runner.js", "this.cancel(id);",
 		"this.#open(task, false); void host.room.committed().then(() => host.room.do(() => this.cancel(id)));", "slow/typed-crash", "every result"},
 	{"JS: a task's work waits for the commit", "sdk/js/rooms/server/task-runner.js", "!await host.room.committed()", "!await true", "slow/typed-crash", "every result"},
-	{"JS: an optimistic room's replies wait for the commit", "sdk/js/rooms/server/lead.js", "return { moment, events };", "return change;", "slow/typed-crash", "results are exact"},
+	{"JS: an optimistic room's replies wait for the commit", "sdk/js/rooms/server/lead.js", "!replies?.length && !this.#lastUnanswered.has(session)", "true", "slow/typed-crash", "results are exact"},
 	{"JS: an optimistic room's life waits for the commit", "sdk/js/rooms/server/lead.js", "#held = new Set();", "#held;", "typed-optimistic", "neither its life"},
 }
 

@@ -43,7 +43,7 @@ class Dice extends Room {
     const token = newToken();
     this.state.log.push([this.user, number, token]);
     this.post(Ledger, this.id).record(token);
-    if (Math.random() < 0.01) this.cancelNewest();
+    if (Math.random() < 0.02) this.cancelNewest();
     if (Math.random() < 0.1) this.startTask(token);
     return withLuck({ token, count: this.state.log.length });
   });

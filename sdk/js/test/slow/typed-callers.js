@@ -97,7 +97,7 @@ export class Server {
 
   constructor(client, room, random) {
     Object.assign(this, { client, room });
-    this.done = Promise.all(Array.from({ length: LANES }, () => this.#play(random))).then(() => this.#repeatRecent());
+    this.done = Promise.all(Array.from({ length: LANES }, () => this.#play(random)));
   }
 
   async #play(random) {
@@ -107,10 +107,6 @@ export class Server {
       else if (choice < 0.6 && recent.length) await this.#callWithKey(recent[Math.floor(random() * recent.length)]); // it may still be in flight
       else await this.#callWithKey(this.#newKey());
     }
-  }
-
-  #repeatRecent() {
-    return Promise.all(this.#keys.slice(-LANES).map((key) => this.#callWithKey(key)));
   }
 
   #newKey() {
@@ -144,6 +140,7 @@ export class Server {
   repeatedByCrash(runs) {
     const counts = new Map();
     for (const { name } of runs) counts.set(name, (counts.get(name) ?? 0) + 1);
-    return [...counts].filter(([name, count]) => count > this.outcomes.get(name).length).map(([name]) => name);
+    const explained = (name) => 1 + this.outcomes.get(name).filter((outcome) => outcome === "failed").length;
+    return [...counts].filter(([name, count]) => count > explained(name)).map(([name]) => name);
   }
 }
