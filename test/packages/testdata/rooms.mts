@@ -3,11 +3,13 @@
 import { Room, call, serve } from "@trunkline/rooms";
 import { connect } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
+import { connectServer } from "@trunkline/rooms/server";
 
 class Counter extends Room {
   state = { count: 0 };
   view() { return this.state; }
   add = call(() => ++this.state.count);
+  reset(count: number) { return this.state.count = count; }
 }
 const rooms = { counter: Counter };
 await serve(rooms).ready;
@@ -18,3 +20,8 @@ const count: number = await game.counter().add();
 game.counter().subtract(count);
 // @ts-expect-error
 console.log(useRoom(game.counter).state?.total);
+
+const server = connectServer<typeof rooms>();
+await server.counter().reset(count) satisfies number;
+// @ts-expect-error
+server.counter().reset("0");
