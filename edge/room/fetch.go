@@ -16,6 +16,7 @@ import (
 )
 
 // These errors end a fetch whose response is too large or finds no memory. The backend that made the fetch shows them to the developer.
+// A caller that raises Fetch.MaxResponse must reword the first.
 var (
 	ErrFetchTooBig   = errors.New("the response's body exceeds the limit of 1 MiB; ask for less at a time")
 	errFetchNoMemory = errors.New("the node has no memory left for the responses to this backend; make fewer large requests at a time")

@@ -8,11 +8,11 @@
 export { Refusal, Room, call, caller, copy, event, handlersOf, isDryRun, kick, refuse, serve, task } from "../../sdk/js/rooms/types/server/rooms.js";
 export { CallError, connect, isRefusal, locate, watchRoom } from "../../sdk/js/rooms/types/page/client.js";
 export { useRoom } from "../../sdk/js/rooms/types/page/react.js";
-export { AlreadyAppliedError, connectServer } from "../../sdk/js/rooms/types/server/client.js";
+export { AlreadyAppliedError, connectServer } from "../../sdk/js/rooms/types/server/server-client.js";
 export { TestGame, startGame } from "../../sdk/js/rooms/types/server/testing.js";
 
 export type { CallOptions, RateLimit } from "../../sdk/js/rooms/types/server/call.js";
-export type { ServerOptions } from "../../sdk/js/rooms/types/server/client.js";
+export type { ServerOptions } from "../../sdk/js/rooms/types/server/server-client.js";
 export type { Task, TaskContext, TaskDefinition, TaskFailure } from "../../sdk/js/rooms/types/server/task.js";
 export type { TaskInfo } from "../../sdk/js/rooms/types/server/task-runner.js";
 export type { Rooms, TypedOptions } from "../../sdk/js/rooms/types/server/handlers.js";

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fetchRoom } from "../backend/backend.js";
 import { appOf } from "../backend/secret.js";
-import { AlreadyAppliedError } from "../rooms/server/client.js";
+import { AlreadyAppliedError } from "../rooms/server/server-client.js";
 import { Room, handlersOf, task } from "../rooms/server/rooms.js";
 import { start } from "./typed.js";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
-import { connectServer } from "../rooms/server/client.js";
+import { connectServer } from "../rooms/server/server-client.js";
 import { Receipts } from "../rooms/server/receipts.js";
 import { Room, call, refuse } from "../rooms/server/rooms.js";
 import { until } from "./node.js";

@@ -159,6 +159,16 @@ test("work that times out is aborted, and a final failure without a handler coun
   assert.deepEqual(await game.tasks("desk"), []);
 });
 
+test("the test kit times out running work without waiting", async (t) => {
+  const { rooms, attempts } = gameWith(untilAborted, { attempts: 2 }), game = await start(t, rooms), ann = game.as("ann").desk();
+  await ann.begin();
+  await game.timeOutTasks();
+  assert.equal((await game.tasks("desk"))[0].status, "retrying");
+  await until(() => attempts.length === 2);
+  await game.timeOutTasks();
+  assert.deepEqual(ann.state.results, [{ message: "the work of desk.job exceeded its timeout of 600000 ms" }]);
+});
+
 test("work that crashes keep interrupting finally fails", async (t) => {
   const { rooms, attempts } = gameWith(untilAborted, { attempts: 1 }), game = await start(t, rooms), ann = game.as("ann").desk();
   await ann.begin();

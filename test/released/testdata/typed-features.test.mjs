@@ -10,7 +10,7 @@ import { describe, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { format } from "node:util";
 import { directoryBucket, issueToken, readRoom } from "../../../sdk/js/backend/backend.js";
-import { connectServer } from "../../../sdk/js/rooms/server/client.js";
+import { connectServer } from "../../../sdk/js/rooms/server/server-client.js";
 import * as today from "../../../sdk/js/rooms/server/rooms.js";
 import { App, LONG_GRACE, startBinary, until } from "../../../sdk/js/test/node.js";
 import { tempDir } from "../../../sdk/js/test/stores.js";

@@ -42,11 +42,11 @@ export class DryRun {
 
   /** Runs one tick, and throws its exception unless the lack of sessions could explain it. @param {() => unknown} tick */
   async tick(tick) {
-    this.#host.hasReadSessions = false;
+    this.#host.hasReadConnection = false;
     try {
       await tick();
     } catch (error) {
-      if (!this.#host.hasReadSessions) throw error;
+      if (!this.#host.hasReadConnection) throw error;
     }
   }
 
@@ -55,12 +55,12 @@ export class DryRun {
     const host = this.#host;
     let readName = false;
     const caller = Object.defineProperty(callerFor(host, user), "name", { get: () => (readName = true, user) });
-    host.hasReadSessions = false;
+    host.hasReadConnection = false;
     const { threw, error } = this.#tryView(host.moment, caller);
     if (!threw) return;
 
     const names = readName ? textsIn(host.record.state) : [];
-    if (names.every((name) => this.#tryView(host.moment, callerFor(host, user, name)).threw) && !host.hasReadSessions) host.report(error);
+    if (names.every((name) => this.#tryView(host.moment, callerFor(host, user, name)).threw) && !host.hasReadConnection) host.report(error);
   }
 
   /** @param {Moment} moment @param {Caller} caller */
@@ -113,12 +113,12 @@ export class DryRun {
   /** Runs `join`. After a refusal or an inconclusive exception, the result has neither flag. @param {readonly string[]} online @param {Caller} caller */
   async #tryJoin(online, caller) {
     const host = this.#host;
-    host.hasReadSessions = false;
+    host.hasReadConnection = false;
     try {
       const { refused } = await host.run({ name: "join", action: () => host.instance.object.join?.(), caller, online });
       return { joined: !refused && host.record.phase === "present" };
     } catch (error) {
-      return { threw: !host.hasReadSessions, error };
+      return { threw: !host.hasReadConnection, error };
     }
   }
 }
@@ -129,7 +129,7 @@ const callerFor = (host, user, name = user) => ({
   name,
   region: "",
   get claims() {
-    host.hasReadSessions = true;
+    host.hasReadConnection = true;
     return undefined;
   },
 });

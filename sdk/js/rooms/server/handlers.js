@@ -7,6 +7,7 @@ import { DryRun, checkDryRunOption } from "./dry-run.js";
 import { Host, isCopy } from "./host.js";
 import { inspect, isInspection } from "./inspector.js";
 import { Kind } from "./kind.js";
+import { MAX_TIMEOUT_MS } from "./options.js";
 import { receiveFailure, receivePost } from "./posts.js";
 import { RecentErrors } from "./recent-errors.js";
 import { Reporter } from "./reporter.js";
@@ -30,8 +31,6 @@ import { isServerCall, receiveServerCall } from "./server-calls.js";
  * @property {boolean} [inspect] lets operators and holders of the app's secret read and edit rooms with `trunkline rooms` and the console
  */
 
-/** The longest delay of a timer. */
-const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 /** The default of the option `rejoinWait`, as in @trunkline/backend. */
 const REJOIN_WAIT_MS = 10_000;
 

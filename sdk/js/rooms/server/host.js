@@ -45,7 +45,7 @@ export const isCopy = (room) => room.epoch === 0n;
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export class Host {
   /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
-  hasReadSessions = false;
+  hasReadConnection = false;
   /** Counts the functions that have had any effect. */
   effects = 0;
   rateLimits = new RateLimits();
@@ -71,7 +71,7 @@ export class Host {
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
       sessions: () => {
-        this.hasReadSessions = true;
+        this.hasReadConnection = true;
         return room.sessions;
       },
       ask: (target, question, run) => askRoom(this, target, question, run),

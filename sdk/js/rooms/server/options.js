@@ -1,5 +1,10 @@
 // Validates the option objects of the game's code, where a misspelled name would silently turn a safeguard off.
 
+/** The length limit of the key of a task or a server call. */
+export const MAX_KEY = 256;
+/** The longest delay of a timer. */
+export const MAX_TIMEOUT_MS = 2 ** 31 - 1;
+
 /** @param {string} owner such as "task" @param {unknown} options @param {string[]} names */
 export function checkOptions(owner, options, names) {
   if (typeof options !== "object" || !options) throw new TypeError(`invalid options of ${owner}: pass an object with any of ${names.join(", ")}`);

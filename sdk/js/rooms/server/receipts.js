@@ -19,7 +19,7 @@ import { isRecord } from "../shared/json.js";
 
 const MAX_KEYS = 4096, KEEP_KEY_MS = 30 * 86_400_000;
 /** A key this young stays even beyond MAX_KEYS, because its client may still be retrying. */
-export const MAX_RETRY_MS = 600_000;
+export const RETRY_WINDOW_MS = 600_000;
 /** How long a client's receipts outlast its retries, for requests that are still in transit. */
 const GRACE_MS = 60_000;
 /** The size limit of all stored results and refusal details together, in bytes. Beyond it, the oldest are dropped. */
@@ -75,7 +75,7 @@ export class Receipts {
 
     const known = this.#clients.get(client) ?? { client, expires: 0, settled, receipts: [] };
     this.#clients.set(client, known);
-    known.expires = Math.max(known.expires, Date.now() + Math.min(within, MAX_RETRY_MS) + GRACE_MS);
+    known.expires = Math.max(known.expires, Date.now() + Math.min(within, RETRY_WINDOW_MS) + GRACE_MS);
     known.settled = Math.max(known.settled, settled);
     for (const receipt of known.receipts) if (receipt[0] <= known.settled) this.#uncount(receipt);
     /** @type {NumberReceipt} */
@@ -88,7 +88,7 @@ export class Receipts {
   save() {
     const now = Date.now();
     for (const [key, receipt] of this.#keys) {
-      if (now - receipt[3] * 1000 < (this.#keys.size > MAX_KEYS ? MAX_RETRY_MS : KEEP_KEY_MS)) break;
+      if (now - receipt[3] * 1000 < (this.#keys.size > MAX_KEYS ? RETRY_WINDOW_MS : KEEP_KEY_MS)) break;
       this.#keys.delete(key);
       this.#uncount(receipt);
     }

@@ -1,8 +1,9 @@
-// Runs the method that a server calls with `POST /call`, once for all of its retries. client.js is the other end.
+// Runs the method that a server calls with `POST /call`, once for all of its retries. server-client.js is the other end.
 //
 // It does not use the SDK's Idempotency-Key, which an exception or an older release's 400 would consume.
 
 import { checkJSON, copyJSON, isRecord } from "../shared/json.js";
+import { MAX_KEY } from "./options.js";
 import { FunctionError, messageOf } from "./reporter.js";
 /** @import { Host } from "./host.js" */
 /** @import { CallIdentity, Kept } from "./receipts.js" */
@@ -16,7 +17,6 @@ import { FunctionError, messageOf } from "./reporter.js";
  * @typedef {Kept & { error?: keyof typeof STATUSES, message?: string }} ServerReply
  */
 
-export const MAX_KEY = 256;
 /** An error status keeps the request from putting a new room into the store. */
 const STATUSES = { invalid: 400, mismatch: 422, unknown: 409, failed: 500, deleting: 503 }, STATUS_OF_ABSENCE = 422;
 

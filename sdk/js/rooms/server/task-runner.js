@@ -1,6 +1,7 @@
 import { Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
 import { FunctionError, messageOf } from "./reporter.js";
+import { FunctionTimeout } from "./timeout.js";
 import { runWork } from "./work.js";
 /** @import { Host } from "./host.js" */
 /** @import { CheckedDefinition, SavedTask, TaskOutcome } from "./task.js" */
@@ -70,6 +71,14 @@ export class TaskRunner {
     this.startDue();
   }
 
+  /** Makes all running work time out now, for the test kit. */
+  timeOutAll() {
+    for (const task of this.#tasks) {
+      const attempt = this.#attempts.get(task.id);
+      if (attempt?.isWork) this.#timeOut(task, attempt);
+    }
+  }
+
   /** @param {string} id */
   cancel(id) {
     this.#store(this.#tasks.filter((task) => task.id !== id));
@@ -125,7 +134,19 @@ export class TaskRunner {
     const task = { ...before, runs: runs + 1 }, { moment } = host;
     host.record.tasks = this.#with(task);
     if (!await host.room.committed() || attempt.controller.signal.aborted) return;
-    this.#end(id, attempt, await runWork(host, moment, task, attempt.controller, definition));
+    const { signal } = attempt.controller, timer = setTimeout(() => this.#timeOut(task, attempt), definition.timeout).unref();
+    signal.addEventListener("abort", () => clearTimeout(timer));
+    const end = await runWork(host, moment, task, signal, definition);
+    clearTimeout(timer);
+    if (!signal.aborted) this.#end(id, attempt, end);
+  }
+
+  /** @param {SavedTask} task @param {Attempt} attempt */
+  #timeOut({ id, name }, attempt) {
+    const { kind, instance } = this.#host;
+    const error = new FunctionTimeout(`the work of ${kind.name}.${name} exceeded its timeout of ${instance.tasks.get(name)?.timeout} ms`);
+    this.#end(id, attempt, { error, isFinal: false });
+    attempt.controller.abort(error);
   }
 
   /** Queues the end of an attempt. @param {string} id @param {Attempt} attempt @param {WorkEnd} [end] undefined if no work was left */

@@ -1,7 +1,7 @@
 // Declares tasks, and adds them to a function's changes. task-runner.js runs them.
 
 import { randomUUID } from "node:crypto";
-import { checkCount, checkOptions } from "./options.js";
+import { MAX_KEY, MAX_TIMEOUT_MS, checkCount, checkOptions } from "./options.js";
 import { isolatedCopy, runOf } from "./run.js";
 
 /**
@@ -48,8 +48,7 @@ import { isolatedCopy, runOf } from "./run.js";
 const MAX_TASKS = 1000;
 /** The size limit of the inputs of a room's pending tasks together, in bytes, because each commit has them all. */
 const MAX_INPUTS = 1 << 20;
-const MAX_KEY = 256;
-const DEFAULT_ATTEMPTS = 8, DEFAULT_TIMEOUT_MS = 600_000, MAX_TIMEOUT_MS = 2 ** 31 - 1;
+const DEFAULT_ATTEMPTS = 8, DEFAULT_TIMEOUT_MS = 600_000;
 /** Ten years. A longer delay is a timestamp, passed by mistake. */
 const MAX_DELAY_MS = 3650 * 86_400_000;
 

@@ -36,6 +36,11 @@ export class TestTasks {
     } while (this.#pending.some(isRetrying));
   }
 
+  async timeOut() {
+    await this.#doAll(({ tasks }) => tasks.timeOutAll());
+    await this.#awaitNone(() => false);
+  }
+
   /** Stops at each task's time, so that the tasks which it starts become due too. It does not wait for older work. @param {number} ms */
   async advance(ms) {
     await this.#doAll(() => {});

@@ -6,7 +6,7 @@ import { CloseError } from "@trunkline/backend";
 import { startApp } from "@trunkline/backend/testing";
 import { gameOf, withAnyName } from "../page/game.js";
 import { TRY_LATER, nameOf } from "../shared/protocol.js";
-import { connectServer } from "./client.js";
+import { connectServer } from "./server-client.js";
 import { handlersOf, withoutTypedOptions } from "./handlers.js";
 import { describePost } from "./posts.js";
 import { TestTasks } from "./testing-tasks.js";
@@ -215,8 +215,13 @@ export class TestGame {
     await this.#finish("the tasks", this.#tasks.settle());
   }
 
+  /** Makes the running attempt of each task exceed its `timeout` now. The task then waits for its retry, or fails. */
+  async timeOutTasks() {
+    await this.#finish("the tasks", this.#tasks.timeOut());
+  }
+
   /**
-   * Skips time for tasks and rate limits, and waits for the tasks that become due. `Date.now()` and alarms are not affected.
+   * Skips time for waiting tasks and rate limits, and waits for the tasks that become due. It affects neither `Date.now()`, alarms nor timeouts.
    * @param {number} ms
    */
   async advance(ms) {

@@ -3,7 +3,6 @@
 import { Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
 import { Run } from "./run.js";
-import { FunctionTimeout } from "./timeout.js";
 /** @import { Host } from "./host.js" */
 /** @import { Moment } from "./run.js" */
 /** @import { CheckedDefinition, SavedTask } from "./task.js" */
@@ -31,27 +30,20 @@ class WorkRun extends Run {
 }
 
 /**
- * Resolves when the work ends or times out, and never rejects.
- * @param {Host} host @param {Moment} moment a committed one @param {SavedTask} task @param {AbortController} attempt
+ * Resolves when the work ends, and never rejects.
+ * @param {Host} host @param {Moment} moment a committed one @param {SavedTask} task @param {AbortSignal} signal
  * @param {CheckedDefinition} definition
  * @returns {Promise<WorkEnd>}
  */
-export function runWork(host, moment, { id, name, input, runs = 1 }, attempt, { work, timeout }) {
-  const { signal } = attempt, run = new WorkRun(host, moment, name, signal);
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => {
-      const error = new FunctionTimeout(`the work of ${host.kind.name}.${name} exceeded its timeout of ${timeout} ms`);
-      resolve({ error, isFinal: false });
-      attempt.abort(error);
-    }, timeout).unref();
-
-    const start = async () => run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal }));
-    void start().then(endOf, (error) => ({ error: run.explain(error), isFinal: error instanceof Refusal })).then((end) => {
-      clearTimeout(timer);
-      if (!signal.aborted) run.end(); // the callbacks of aborted work may still send events, which is not a mistake
-      resolve(end);
-    });
-  });
+export async function runWork(host, moment, { id, name, input, runs = 1 }, signal, { work }) {
+  const run = new WorkRun(host, moment, name, signal);
+  try {
+    return endOf(await run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal })));
+  } catch (error) {
+    return { error: run.explain(error), isFinal: error instanceof Refusal };
+  } finally {
+    if (!signal.aborted) run.end(); // the callbacks of aborted work may still send events, which is not a mistake
+  }
 }
 
 /** @param {unknown} result @returns {WorkEnd} */

@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { directoryBucket, readRoom } from "../../backend/backend.js";
-import { connectServer } from "../../rooms/server/client.js";
+import { connectServer } from "../../rooms/server/server-client.js";
 import { BINARY, until } from "../node.js";
 import { tempDir } from "../stores.js";
 import { idOf } from "../typed.js";

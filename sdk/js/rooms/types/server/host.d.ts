@@ -67,7 +67,7 @@ export declare class Host {
     tasks: TaskRunner;
     publisher: Publisher;
     /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
-    hasReadSessions: boolean;
+    hasReadConnection: boolean;
     /** Counts the functions that have had any effect. */
     effects: number;
     rateLimits: RateLimits;

@@ -28,7 +28,7 @@ export type SavedReceipts = {
     clients: ClientReceipts[];
 };
 /** A key this young stays even beyond MAX_KEYS, because its client may still be retrying. */
-export declare const MAX_RETRY_MS = 600000;
+export declare const RETRY_WINDOW_MS = 600000;
 /**
  * The outcomes of servers' calls, which are saved with the state so that a retry gets the first outcome. Calls without a key are tracked
  * apart, so that they cannot evict a payment's key, and leave as soon as their client has the outcome.

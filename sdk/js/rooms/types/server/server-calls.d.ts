@@ -19,7 +19,6 @@ export type ServerReply = Kept & {
  * The body of a response. After an `error`, the call has changed nothing, except that "unknown" cannot tell. "deleting" asks for a retry.
  * @typedef {Kept & { error?: keyof typeof STATUSES, message?: string }} ServerReply
  */
-export declare const MAX_KEY = 256;
 /** An error status keeps the request from putting a new room into the store. */
 declare const STATUSES: {
     invalid: number;

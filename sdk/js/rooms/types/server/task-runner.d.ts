@@ -22,6 +22,8 @@ export declare class TaskRunner {
     hurry(selects: (task: SavedTask) => boolean): void;
     /** Moves the clock forward, for the test kit. @param {number} ms */
     skip(ms: number): void;
+    /** Makes all running work time out now, for the test kit. */
+    timeOutAll(): void;
     /** @param {string} id */
     cancel(id: string): void;
     /** Returns the pending tasks as the inspector and the test kit show them. @returns {TaskInfo[]} */

@@ -8,6 +8,7 @@ export declare class TestTasks {
     /** @param {string} name */
     list(name: string): Promise<never[] | import("./task-runner.js").TaskInfo[]>;
     settle(): Promise<void>;
+    timeOut(): Promise<void>;
     /** Stops at each task's time, so that the tasks which it starts become due too. It does not wait for older work. @param {number} ms */
     advance(ms: number): Promise<void>;
 }

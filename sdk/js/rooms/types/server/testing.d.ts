@@ -76,8 +76,10 @@ export declare class TestGame<R extends Rooms> {
      * attempts.
      */
     awaitTasks(): Promise<void>;
+    /** Makes the running attempt of each task exceed its `timeout` now. The task then waits for its retry, or fails. */
+    timeOutTasks(): Promise<void>;
     /**
-     * Skips time for tasks and rate limits, and waits for the tasks that become due. `Date.now()` and alarms are not affected.
+     * Skips time for waiting tasks and rate limits, and waits for the tasks that become due. It affects neither `Date.now()`, alarms nor timeouts.
      * @param {number} ms
      */
     advance(ms: number): Promise<void>;

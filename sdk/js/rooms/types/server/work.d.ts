@@ -8,9 +8,9 @@ export type WorkEnd = {
     isFinal: boolean;
 };
 /**
- * Resolves when the work ends or times out, and never rejects.
- * @param {Host} host @param {Moment} moment a committed one @param {SavedTask} task @param {AbortController} attempt
+ * Resolves when the work ends, and never rejects.
+ * @param {Host} host @param {Moment} moment a committed one @param {SavedTask} task @param {AbortSignal} signal
  * @param {CheckedDefinition} definition
  * @returns {Promise<WorkEnd>}
  */
-export declare function runWork(host: Host, moment: Moment, { id, name, input, runs }: SavedTask, attempt: AbortController, { work, timeout }: CheckedDefinition): Promise<WorkEnd>;
+export declare function runWork(host: Host, moment: Moment, { id, name, input, runs }: SavedTask, signal: AbortSignal, { work }: CheckedDefinition): Promise<WorkEnd>;

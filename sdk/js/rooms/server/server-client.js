@@ -7,9 +7,8 @@ import { withAnyName } from "../page/game.js";
 import { CallError, Refusal, isRefusal } from "../shared/errors.js";
 import { DEFAULT_APP, encodeUse, nameOf } from "../shared/protocol.js";
 import { accessOf, variable } from "./environment.js";
-import { checkCount, checkOptions } from "./options.js";
-import { MAX_RETRY_MS } from "./receipts.js";
-import { MAX_KEY } from "./server-calls.js";
+import { MAX_KEY, checkCount, checkOptions } from "./options.js";
+import { RETRY_WINDOW_MS } from "./receipts.js";
 /** @import { AppAccess } from "@trunkline/backend" */
 /** @import { ServerReply } from "./server-calls.js" */
 
@@ -86,7 +85,7 @@ class Client {
       throw new TypeError('invalid nodes: pass the URL of the client port, such as "https://game.example.com", or set NODE_URL to it');
     }
     this.#access = { secret, app, tls };
-    this.#timeout = checkCount("timeout", timeout, MAX_RETRY_MS);
+    this.#timeout = checkCount("timeout", timeout, RETRY_WINDOW_MS);
   }
 
   /** @param {Use} use */
@@ -142,7 +141,7 @@ class Client {
   }
 }
 
-/** @param {number} status @param {string} text */
+/** 0.6.0 responds to any POST with the text of a malformed `ask`. @param {number} status @param {string} text */
 function readResponse(status, text) {
   let body;
   try {
