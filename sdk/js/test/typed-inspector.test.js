@@ -60,7 +60,7 @@ test("an edit reaches the players and the store, unless the room has changed mea
   for (const op of ["edit", "delete"]) assert.equal((await inspect(game, { op, revision: stale, state: { coins: 50 } })).error, "conflict");
 
   const { revision } = await inspect(game);
-  const invalid = [{ state: {} }, { revision, state: 5 }, { revision, state: JSON.parse('{"__proto__":1}') }, { op: "rename" }];
+  const invalid = [{ state: {} }, { revision, state: 5 }, { revision, state: [] }, { revision, state: JSON.parse('{"__proto__":1}') }, { op: "rename" }];
   for (const body of invalid) assert.equal((await inspect(game, { op: "edit", ...body })).error, "invalid");
   await game.crash();
   assert.equal((await inspect(game, { op: "edit", revision, state: { coins: 50 } })).status, 200);

@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
-import { Room, call, caller, kick, refuse } from "../rooms/server/rooms.js";
+import { Room, call, caller, event, kick, refuse } from "../rooms/server/rooms.js";
 import { gatedBucket, start, when } from "./typed.js";
 
 const mod = { user: "mod", data: { role: "mod" } }, rateLimit = { calls: 2, per: 3_600_000 };
 
 class Chat extends Room {
   state = { log: [], banned: [] };
+  told = event();
   view() {
     return { online: this.online, log: this.state.log, ...caller().claims.role === "mod" && { banned: this.state.banned } };
   }
@@ -19,6 +20,7 @@ class Chat extends Room {
     this.state.log.push(`-${this.user}`);
   }
   remove = call(z.object({ user: z.string(), ban: z.boolean().optional() }), ({ user, ban }) => {
+    this.told.sendTo(user, "goodbye");
     kick(user, ban ? "banned" : undefined);
     if (ban) this.state.banned.push(user);
     return caller().claims.role === "mod" ? this.online : refuse("forbidden");
@@ -44,14 +46,28 @@ test("calls, join and views read their own connection's claims, which caller() d
   await assert.rejects(game.as({ user: "eve", data: { role: "bot" } }).chat().joined, { code: "banned" });
 });
 
+test("a session that resumes with other claims gets a new view", async (t) => {
+  const game = await start(t, { chat: Chat }), player = await game.app.join("chat", mod);
+  player.post(JSON.stringify({ page: "p", n: 1, settled: 0 }));
+  assert.deepEqual(JSON.parse(await player.next()).view.banned, []);
+  await player.drop();
+  const demote = (room) => Object.defineProperty(room.sessions[0], "info", { get: () => ({ data: {} }), set() {} }); // as with a new token
+  await game.app.do("chat", demote);
+  await player.reconnect();
+  assert.deepEqual(JSON.parse(await player.next()).patches, [[["banned"]]]);
+});
+
 test("a kick closes all of a user's tabs and runs leave once, and a return goes through join", async (t) => {
   const game = await start(t, { chat: Chat }), boss = game.as(mod).chat();
   await boss.joined;
   const tabs = [game.as("ann").chat(), game.as("ann").chat()];
   await Promise.all(tabs.map(({ joined }) => joined));
+  const told = [];
+  for (const handle of [...tabs, boss]) handle.on("told", (text) => told.push(text));
   await assert.rejects(tabs[0].remove({ user: "mod" }), { code: "forbidden" });
   assert.deepEqual(await boss.remove({ user: "ann" }), ["mod"]);
   assert.deepEqual(await Promise.all(tabs.map(closed)), ["kicked", "kicked"]);
+  assert.deepEqual(told, ["goodbye", "goodbye"]);
 
   const back = game.as("ann").chat();
   await back.joined;

@@ -23,6 +23,7 @@ class Board extends Room {
     this.moved.send(`count ${this.state.strokes.length}`);
     return this.state.strokes.length;
   }, { unsaved });
+  tabs = call(() => this.sessions.length, { unsaved });
   large = call(() => "x".repeat(30_000), { unsaved });
   misuse = call(z.string(), (how) => {
     this.moved.send("misused");
@@ -49,7 +50,7 @@ test("a thousand unsaved calls cause no write, and neither does their confirmati
 
   const numbers = Array.from({ length: 1000 }, (_, i) => i);
   await Promise.all(numbers.map((x) => ann.move(x)));
-  assert.equal(await ann.count(), 1);
+  assert.deepEqual([await ann.count(), await ann.tabs()], [1, 2]);
   await assert.rejects(ann.move("left"), { code: "invalid-input" });
   assert.deepEqual(new Set((await Promise.all(numbers.slice(0, 60).map(() => ann.large()))).map(({ length }) => length)), new Set([30_000]));
   assert.deepEqual(seen, ["drawn", ...numbers, "count 1"]);

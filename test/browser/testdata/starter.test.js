@@ -106,6 +106,12 @@ test("a waiting player can switch between a search, an invitation and a friend's
   assert.deepEqual((await listed(game)).map((match) => usersOf(match).sort()), [["ann", "bob"]]);
 });
 
+test("a player cannot open matches without limit by switching", async (t) => {
+  const game = await start(t), ann = game.as("ann").lobby(), ids = new Set();
+  for (let i = 0; i < 20; i++) ids.add(await ann.invite().catch((error) => error.code)).add(await ann.find());
+  assert.deepEqual([ids.size, ids.has("rate-limited")], [11, true]);
+});
+
 test("an invitation waits longer for its absent host, until the first move", async (t) => {
   const game = await start(t), id = await invite(game, "ann");
   const timeLeft = () => game.do("match", id, (match) => match.alarmAt - Date.now());

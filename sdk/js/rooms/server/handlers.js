@@ -83,7 +83,10 @@ function handlersOfKind(kind, settings) {
     save: ({ data }) => data.host.record.encode(),
     join: ({ data }, session) => data.host.presence.join(session),
     leave: ({ data }, session) => data.host.presence.leave(session),
-    reconnect: ({ data }, session) => data.host.presence.noteActivity(session),
+    reconnect({ data }, session) {
+      data.host.presence.noteActivity(session);
+      data.host.publisher.refresh(session);
+    },
     message({ data }, session, message) {
       data.host.presence.noteActivity(session);
       const handled = receiveMessage(data.host, session, message);

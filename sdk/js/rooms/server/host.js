@@ -249,7 +249,7 @@ export class Host {
     const showsChange = state !== before.state || run.online !== before.online || movesAlarm || record.phase !== before.phase;
     const publishes = showsChange || run.events.length || run.posts.length;
     if (publishes || changesTasks) this.effects++;
-    if (publishes) this.publish({ events: run.events });
+    if (publishes) this.publish({ events: run.events, kicked: run.kicks.map(({ user }) => user) });
     if (changesTasks) this.tasks.advance();
     for (const { user, code } of run.kicks) this.presence.kick(user, code);
   }

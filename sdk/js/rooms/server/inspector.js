@@ -52,17 +52,18 @@ async function change(host, { op, revision, state, task }) {
   }
   if (op !== "edit" && op !== "delete") return fail(400, "invalid", "op must be edit, delete, cancel or call");
 
-  const problem = op === "edit" && problemOfEdit(revision, state);
+  const problem = op === "edit" && problemOfEdit(revision, state, host.record.state);
   if (problem) return fail(400, "invalid", problem);
   if (revision !== undefined && revision !== revisionOf(host)) return fail(409, "conflict", "the room has changed meanwhile");
   const { object } = host.instance;
   await host.run({ name: "(inspector)", action: () => op === "edit" ? void (object.state = state) : object.delete() });
 }
 
-/** @param {unknown} revision @param {unknown} state */
-function problemOfEdit(revision, state) {
+/** @param {unknown} revision @param {unknown} state @param {object} current */
+function problemOfEdit(revision, state, current) {
   if (typeof revision !== "string") return "an edit needs the revision that it is based on";
-  if (typeof state !== "object" || !state) return "the state must be an object";
+  const isList = Array.isArray(current);
+  if (isList ? !Array.isArray(state) : !isRecord(state)) return `the state must be ${isList ? "an array" : "an object"}`;
   try {
     checkJSON(state, "state");
   } catch (error) {

@@ -12,6 +12,7 @@ import { Views } from "./views.js";
  * @typedef {object} Change
  * @property {Moment} moment the room after the step
  * @property {Emitted[]} [events]
+ * @property {string[]} [kicked] the users who still get the events, although the step has taken them offline
  * @property {Session} [session] the receiver of `replies` and `sync`
  * @property {Reply[]} [replies]
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
@@ -85,6 +86,14 @@ export class Publisher {
       if (session && this.#followers.get(session) === followers) this.#followers.delete(session);
       this.committed = change.moment;
     });
+  }
+
+  /** Computes a session's view again, because it may have resumed with another token. @param {Session} session */
+  refresh(session) {
+    const seat = this.#seats.get(session);
+    if (!seat?.moment) return;
+    seat.moment = undefined;
+    this.#sendEarly([{}]);
   }
 
   /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
@@ -199,7 +208,7 @@ const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alar
 
 /** @param {string} user @param {Change[]} changes @returns {Down} */
 function eventsFor(user, changes) {
-  const witnessed = changes.flatMap(({ moment, events = [] }) => moment.online.includes(user) ? events : []);
+  const witnessed = changes.flatMap(({ moment, events = [], kicked }) => moment.online.includes(user) || kicked?.includes(user) ? events : []);
   const events = witnessed.filter((event) => event.user === undefined || event.user === user).map(({ message }) => message);
   return events.length ? { events } : {};
 }

@@ -169,9 +169,9 @@ export class Run {
     return this.#alarmAt;
   }
 
-  /** The sessions of the online users. Only functions that may write get them, because a view is not updated when sessions change. */
+  /** The sessions of the online users. A view cannot use them, because it is not updated when sessions change. */
   get sessions() {
-    this.#requireWrite("use this.sessions");
+    if (this.access !== "unsaved") this.#requireWrite("use this.sessions");
     const online = new Set(this.online);
     return this.surroundings.sessions().filter(({ user }) => online.has(user));
   }

@@ -9,6 +9,10 @@ export type Change = {
     moment: Moment;
     events?: Emitted[];
     /**
+     * the users who still get the events, although the step has taken them offline
+     */
+    kicked?: string[];
+    /**
      * the receiver of `replies` and `sync`
      */
     session?: Session;
@@ -59,6 +63,8 @@ export declare class Publisher {
      * @param {Change} change
      */
     add(change: Change): void;
+    /** Computes a session's view again, because it may have resumed with another token. @param {Session} session */
+    refresh(session: Session): void;
     /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
     notify(notice: Notice): void;
     /** Sends each page its replies, its events and its view's update for all changes that are due. */

@@ -121,7 +121,7 @@ export declare class Run {
     get caller(): Caller;
     get online(): readonly string[];
     get alarmAt(): number | null;
-    /** The sessions of the online users. Only functions that may write get them, because a view is not updated when sessions change. */
+    /** The sessions of the online users. A view cannot use them, because it is not updated when sessions change. */
     get sessions(): Session<any>[];
     get state(): object;
     set state(state: object);

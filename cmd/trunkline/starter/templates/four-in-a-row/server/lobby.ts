@@ -44,7 +44,7 @@ export class Lobby extends Room {
     if (own) this.#cancel(own);
 
     return this.#openMatch({ reserved: true });
-  });
+  }, { rateLimit: { calls: 5, per: 60_000 } }); // alternating with `find` would otherwise open rooms without limit
 
   /** Takes the free seat of a particular match, unless the user already has an opponent. */
   sit = call(z.string(), (id) => {
