@@ -127,6 +127,17 @@ test("the client fails over to another node, and retries after a lost response",
   await assert.rejects(connectServer({ ...access, secret: "wrong" }).bag("ann").credit(1), { outcome: "failed", message: /check the options secret and app/ });
 });
 
+test("an async method runs once through a lost response, even if it leaves the room unchanged", async (t) => {
+  let mails = 0;
+  class Mailer extends Room {
+    async send() {
+      return ++mails;
+    }
+  }
+  const game = await start(t, { mailer: Mailer });
+  assert.deepEqual([await connectServer({ ...accessOf(game), nodes: await lossyProxy(t, game) }).mailer().send(), mails], [1, 1]);
+});
+
 test("a retry does not run in the successor of a deleted room", async (t) => {
   const game = await start(t, { bag: Bag });
   const nodes = await lossyProxy(t, game, () => until(async () => !await game.stored("bag:ann")));

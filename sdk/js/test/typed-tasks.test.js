@@ -109,6 +109,7 @@ test("an empty room stays loaded while a task runs, and is unloaded while it wai
 test("a cancelled, replaced or deleted task is aborted, and its late result and events are discarded", async (t) => {
   const { rooms, attempts } = gameWith(async function (input, context) {
     if (input) return input;
+    context.signal.addEventListener("abort", () => this.word.send("aborted"));
     await untilAborted(input, context);
     this.word.send("late");
     return "late";
@@ -169,16 +170,49 @@ test("the test kit times out running work without waiting", async (t) => {
   assert.deepEqual(ann.state.results, [{ message: "the work of desk.job exceeded its timeout of 600000 ms" }]);
 });
 
-test("work that crashes keep interrupting finally fails", async (t) => {
-  const { rooms, attempts } = gameWith(untilAborted, { attempts: 1 }), game = await start(t, rooms), ann = game.as("ann").desk();
-  await ann.begin();
-  for (let count = 1; count <= 5; count++) {
-    await until(() => attempts.length === count);
+test("work that crashes keep interrupting restarts after random pauses, and finally fails", async (t) => {
+  const { rooms, attempts } = gameWith(untilAborted), game = await start(t, rooms), ann = game.as("ann").desk();
+  for (let i = 0; i < 8; i++) await ann.begin();
+  for (const [i, [least, most]] of [[0, 0], [0, 0], [5, 20], [20, 80], [80, 300]].entries()) {
+    await until(() => attempts.length === 8 * (i + 1));
+    const before = Date.now();
     await game.crash();
+    const times = (await game.tasks("desk")).map(({ at }) => at).filter(Boolean);
+    assert.equal(new Set(times).size > 1, most > 0);
+    for (const at of times) assert.ok(at >= before + 1000 * least && at <= Date.now() + 1000 * most);
+    await game.app.do("desk", ({ data }) => data.host.tasks.hurry(() => true));
   }
+  await until(() => attempts.length === 48);
+  await game.crash();
   await game.awaitTasks();
-  assert.match(ann.state.results[0].message, /keep interrupting/);
-  assert.equal(attempts.length, 5);
+  assert.deepEqual([ann.state.results.filter(({ message }) => /keep interrupting/.test(message)).length, attempts.length], [8, 48]);
+});
+
+test("the results that a throwing done leaves in the room are limited in size and number", async (t) => {
+  const { rooms, attempts } = gameWith((size) => "x".repeat(size), { done: () => assert.fail("a bug") });
+  const game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
+  await ann.begin({ input: 1 << 20 });
+  await game.awaitTasks();
+  assert.match(ann.state.results[0].message, /limit of 1 MiB/);
+
+  await game.do("desk", "", (room) => Array.from({ length: 20 }, () => room.job.start(1)));
+  const count = async (status) => (await game.tasks("desk")).filter((task) => task.status === status).length;
+  await until(async () => await count("blocked") === 16);
+  assert.deepEqual([await count("queued"), attempts.length], [4, 17]);
+  await game.crash(gameWith((size) => size).rooms);
+  await game.awaitTasks();
+  assert.equal(ann.state.results.length, 21);
+});
+
+test("a task that was missing is retried like any other once a release has it again", async (t) => {
+  const { rooms, Desk } = gameWith((_, { attempt }) => attempt > 1 ? "second" : Promise.reject(new Error("down")));
+  const game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
+  await ann.begin({ delay: HOUR });
+  await game.crash({ desk: class extends Desk { job = undefined; } });
+  await game.advance(HOUR);
+  await game.crash(rooms);
+  await game.awaitTasks();
+  assert.deepEqual(ann.state.results, ["second"]);
 });
 
 test("work cannot change the room", async (t) => {

@@ -33,7 +33,8 @@ class SourcedError extends Error {
 export class LateUseError extends SourcedError {
   /** @param {string} kind @param {Invocation} [invocation] */
   constructor(kind, invocation) {
-    super(": code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer, or a task for background work", kind, invocation);
+    super(": code uses the room after its function has returned, which has no effect; await it, or use alarmAt for a timer, or a task for " +
+      "background work. In a task, wrap the listeners of a shared emitter in AsyncResource.bind", kind, invocation);
   }
 }
 

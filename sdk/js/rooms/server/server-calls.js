@@ -5,6 +5,7 @@
 import { checkJSON, copyJSON, isRecord } from "../shared/json.js";
 import { MAX_KEY } from "./options.js";
 import { FunctionError, messageOf } from "./reporter.js";
+import { isThenable } from "./timeout.js";
 /** @import { Host } from "./host.js" */
 /** @import { CallIdentity, Kept } from "./receipts.js" */
 
@@ -41,16 +42,18 @@ export async function runServerCall(host, call) {
   if (record.phase === "deleted") return fail("deleting", "the room is being deleted");
   if (unknownFor && performance.now() - host.replacedAt <= unknownFor) return fail("unknown", "the room was deleted, perhaps after it ran the call");
 
-  let hasRun = false;
+  let hasRun = false, isAsync = false;
   const action = () => {
     hasRun = true;
-    return host.instance.method(method)(.../** @type {unknown[]} */ (copyJSON(args, "args")));
+    const result = host.instance.method(method)(.../** @type {unknown[]} */ (copyJSON(args, "args")));
+    isAsync = isThenable(result);
+    return result;
   };
   try {
     const { effects } = host, outcome = await host.runIfPresent({ name: method, action, returns: true });
     if (!hasRun || record.phase === "missing") return { status: STATUS_OF_ABSENCE, reply: outcome };
-    // A call without effect may simply run again, unless its caller has a key or an earlier attempt may still be in transit.
-    if (host.effects > effects || call.key !== undefined || unknownFor) record.receipts.add(call, method, args, outcome);
+    // A read may simply run again, unless its caller has a key or an earlier attempt may still be in transit. An async method may act outside.
+    if (host.effects > effects || isAsync || call.key !== undefined || unknownFor) record.receipts.add(call, method, args, outcome);
     await presence.admitWaiting();
     return { status: 200, reply: outcome };
   } catch (error) {

@@ -30,7 +30,7 @@ export { CallError, Refusal, isRefusal };
 
 const DEV_URL = "http://localhost:8080";
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** A request is retried after this long, because a node or a connection may have died silently. */
+/** A request is retried after this long, because a node or a connection may have died silently. Later ones get more time, for slow methods. */
 const ATTEMPT_MS = 10_000;
 const FIRST_PAUSE_MS = 100, MAX_PAUSE_MS = 2000;
 /** The errors of a connection that was never established. */
@@ -109,7 +109,7 @@ class Client {
       const now = performance.now(), within = Math.max(Math.ceil(deadline - now), 1), [oldest] = open;
       const identity = key === undefined ? { client: this.#id, n, settled: oldest - 1, within } : { key };
       const body = JSON.stringify({ method, args, ...identity, unknownFor: unknownSince && Math.ceil(now - unknownSince) });
-      const { reply, problem, mayHaveRun, isFinal, cause } = await this.#send(room, region, body, Math.min(within, ATTEMPT_MS));
+      const { reply, problem, mayHaveRun, isFinal, cause } = await this.#send(room, region, body, Math.min(within, ATTEMPT_MS + this.#timeout - within));
       if (reply) return reply;
 
       if (mayHaveRun) unknownSince ??= now;

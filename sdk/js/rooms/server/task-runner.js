@@ -1,6 +1,7 @@
 import { Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
 import { FunctionError, messageOf } from "./reporter.js";
+import { INTERRUPTED, afterLoad, retryTime } from "./task-retries.js";
 import { FunctionTimeout } from "./timeout.js";
 import { runWork } from "./work.js";
 /** @import { Host } from "./host.js" */
@@ -9,14 +10,8 @@ import { runWork } from "./work.js";
 
 /** @typedef {{ controller: AbortController, isWork: boolean }} Attempt */
 
-/** How many tasks of one room may do their work concurrently. */
+/** How many tasks of one room may do their work concurrently. A stored outcome keeps its slot, which bounds the record's size. */
 const MAX_RUNNING = 16;
-const FIRST_RETRY_MS = 1000, MAX_RETRY_MS = 300_000;
-/** Further interrupted attempts count as failures, so that work which crashes its backend does not do so forever. */
-const MAX_INTERRUPTIONS = 5;
-
-/** @param {number} count of the failures so far */
-const retryTime = (count) => Date.now() + Math.min(FIRST_RETRY_MS * 2 ** (count - 1), MAX_RETRY_MS);
 
 /**
  * Runs a loaded room's tasks. A task leaves the record in the commit that has the changes of its `done` or `failed`, so those apply exactly
@@ -38,16 +33,20 @@ export class TaskRunner {
     return this.#host.record.tasks;
   }
 
-  /** Continues the tasks after a load. Blocked ones are retried immediately, because this release may have the fix. */
+  /** Continues the saved tasks. Call it during the load. */
   resume() {
-    const { room, alarm, isCopy } = this.#host;
+    const { room, record, alarm, isCopy } = this.#host, saved = this.#tasks;
     if (isCopy) return;
     room.keepLoadedWhile(() => this.#tasks.some(({ at }) => at === undefined));
     room.signal.addEventListener("abort", () => this.#abortAllBut([]));
-    if (!this.#tasks.length) return;
+    if (!saved.length) return;
+
+    record.tasks = saved.map(afterLoad);
+    const hasChanged = record.tasks.some((task, i) => task !== saved[i]), abandoned = record.tasks.filter((task, i) => task.outcome !== saved[i].outcome);
     void room.do(() => {
+      for (const { name } of abandoned) this.#reportFinal(name, new Error(INTERRUPTED));
       if (this.#tasks.length) alarm.recover();
-      if (this.#tasks.some(({ blocked }) => blocked)) this.hurry(({ blocked }) => Boolean(blocked));
+      if (hasChanged) this.#store(this.#tasks);
       else this.advance();
     });
   }
@@ -86,8 +85,8 @@ export class TaskRunner {
 
   /** Returns the pending tasks as the inspector and the test kit show them. @returns {TaskInfo[]} */
   list() {
-    return this.#tasks.map(({ id, name, key, input, at, runs = 0, failures, blocked, error }) => {
-      const waiting = failures ? "retrying" : "scheduled", due = this.#attempts.has(id) ? "running" : "queued";
+    return this.#tasks.map(({ id, name, key, input, at, runs = 0, blocked, error }) => {
+      const waiting = runs ? "retrying" : "scheduled", due = this.#attempts.has(id) ? "running" : "queued";
       return { id, name, key, input, status: blocked ? "blocked" : at === undefined ? due : waiting, at, attempts: runs, error };
     });
   }
@@ -98,7 +97,8 @@ export class TaskRunner {
     if (isCopy || room.signal.aborted) return;
     this.#abortAllBut(this.#tasks);
 
-    let running = [...this.#attempts.values()].filter(({ isWork }) => isWork).length;
+    let running = [...this.#attempts.values()].filter(({ isWork }) => isWork).length + this.#tasks.filter(({ outcome }) => outcome).length;
+    if (this.isFinishing) running++; // its outcome may yet be stored
     for (const task of this.#tasks) {
       if (task.at !== undefined || this.#attempts.has(task.id)) continue;
       const definition = instance.tasks.get(task.name);
@@ -126,12 +126,8 @@ export class TaskRunner {
 
   /** Counts an attempt, and runs it after the commit. @param {SavedTask} before @param {CheckedDefinition} definition */
   async #work(before, definition) {
-    const host = this.#host, { id, runs = 0, failures = 0 } = before, attempt = this.#open(before, true);
-    if (runs - failures >= MAX_INTERRUPTIONS) {
-      return this.#end(id, attempt, { error: new Error("crashes or restarts of the backend keep interrupting the work"), isFinal: false });
-    }
-
-    const task = { ...before, runs: runs + 1 }, { moment } = host;
+    const host = this.#host, { id, runs = 0 } = before, attempt = this.#open(before, true);
+    const task = { ...before, runs: runs + 1, blocked: undefined }, { moment } = host;
     host.record.tasks = this.#with(task);
     if (!await host.room.committed() || attempt.controller.signal.aborted) return;
     const { signal } = attempt.controller, timer = setTimeout(() => this.#timeOut(task, attempt), definition.timeout).unref();
@@ -162,18 +158,29 @@ export class TaskRunner {
 
   /** @param {SavedTask} task @param {{ error: unknown, isFinal: boolean }} end */
   #fail(task, { error, isFinal }) {
-    const host = this.#host, { kind, room, settings: { reporter } } = host, failures = (task.failures ?? 0) + 1, message = messageOf(error);
-    const { attempts, failed } = /** @type {CheckedDefinition} */ (host.instance.tasks.get(task.name));
-    const context = { room: room.name, function: `${kind.name}.${task.name}`, user: undefined };
+    const { instance, settings } = this.#host, { attempts = 0 } = instance.tasks.get(task.name) ?? {};
+    const failures = (task.failures ?? 0) + 1, message = messageOf(error);
     if (!isFinal && failures < attempts) {
-      reporter.tolerate(error, context, `and will be retried (failure ${failures} of ${attempts})`);
+      settings.reporter.tolerate(error, this.#contextOf(task.name), `and will be retried (failure ${failures} of ${attempts})`);
       return this.#store(this.#with({ ...task, failures, error: message, at: retryTime(failures) }));
     }
 
     if (error instanceof Refusal) return this.#finish(task, { failure: { message, code: error.code } });
-    if (failed) reporter.tolerate(error, context, "and will not be retried");
-    else host.report(new FunctionError(kind.name, { name: task.name }, error), context.function);
+    this.#reportFinal(task.name, error);
     return this.#finish(task, { failure: { message } });
+  }
+
+  /** A failure counts against the room only if the game does not expect it. @param {string} name @param {unknown} error */
+  #reportFinal(name, error) {
+    const host = this.#host, context = this.#contextOf(name);
+    if (host.instance.tasks.get(name)?.failed) host.settings.reporter.tolerate(error, context, "and will not be retried");
+    else host.report(new FunctionError(host.kind.name, { name }, error), context.function);
+  }
+
+  /** @param {string} name */
+  #contextOf(name) {
+    const { room, kind } = this.#host;
+    return { room: room.name, function: `${kind.name}.${name}`, user: undefined };
   }
 
   /**
@@ -199,6 +206,7 @@ export class TaskRunner {
       throw error;
     } finally {
       this.isFinishing = false;
+      this.advance();
     }
   }
 

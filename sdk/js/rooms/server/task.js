@@ -40,6 +40,7 @@ import { isolatedCopy, runOf } from "./run.js";
  * @property {number} [at] the Unix time in ms for which the task waits. Without it, the task is due or running
  * @property {number} [runs] the attempts that have begun
  * @property {number} [failures] the attempts that have failed
+ * @property {number} [interruptions] the attempts that a later load has found unfinished
  * @property {TaskOutcome} [outcome] of work that has ended, if the room could not apply it yet
  * @property {number} [blocked] how often the release has lacked the task, or thrown in `done` or `failed`
  * @property {string} [error] the last exception's message

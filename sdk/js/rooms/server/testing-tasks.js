@@ -9,7 +9,7 @@ const POLL_MS = 2;
 /** @param {SavedTask} task */
 const isDue = ({ at }) => at === undefined;
 /** @param {SavedTask} task */
-const isRetrying = ({ at, failures, blocked }) => at !== undefined && Boolean(failures) && !blocked;
+const isRetrying = ({ at, runs, blocked }) => at !== undefined && Boolean(runs) && !blocked;
 
 /** Drives the tasks of a test's rooms, whether those are loaded or not. */
 export class TestTasks {

@@ -9,6 +9,9 @@ import { Run } from "./run.js";
 
 /** `isFinal` means that another attempt would fail in the same way. @typedef {{ value: unknown } | { error: unknown, isFinal: boolean }} WorkEnd */
 
+/** The size limit of a result as JSON, in bytes, because a blocked task saves it. */
+const MAX_RESULT = 1 << 20;
+
 /** Publishes its events immediately, until the attempt is aborted. */
 class WorkRun extends Run {
   #host;
@@ -36,9 +39,10 @@ class WorkRun extends Run {
  * @returns {Promise<WorkEnd>}
  */
 export async function runWork(host, moment, { id, name, input, runs = 1 }, signal, { work }) {
-  const run = new WorkRun(host, moment, name, signal);
+  const run = new WorkRun(host, moment, name, signal), own = new AbortController();
+  signal.addEventListener("abort", () => run.enter(() => own.abort(signal.reason))); // the work's listeners may use the room
   try {
-    return endOf(await run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal })));
+    return endOf(await run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal: own.signal })));
   } catch (error) {
     return { error: run.explain(error), isFinal: error instanceof Refusal };
   } finally {
@@ -49,7 +53,10 @@ export async function runWork(host, moment, { id, name, input, runs = 1 }, signa
 /** @param {unknown} result @returns {WorkEnd} */
 function endOf(result) {
   try {
-    return result instanceof Refusal ? { error: result, isFinal: true } : { value: copyJSON(result, "result") };
+    if (result instanceof Refusal) throw result;
+    const value = copyJSON(result, "result");
+    if (Buffer.byteLength(JSON.stringify(value) ?? "") > MAX_RESULT) throw new RangeError("the result exceeds the limit of 1 MiB; store it elsewhere, and return its address");
+    return { value };
   } catch (error) {
     return { error, isFinal: true };
   }

@@ -14,7 +14,7 @@ export declare class TaskRunner {
     isFinishing: boolean;
     /** @param {Host} host */
     constructor(host: Host);
-    /** Continues the tasks after a load. Blocked ones are retried immediately, because this release may have the fix. */
+    /** Continues the saved tasks. Call it during the load. */
     resume(): void;
     /** Starts the delayed tasks whose time has come. */
     startDue(): void;

@@ -70,6 +70,10 @@ export type SavedTask = {
      */
     failures?: number;
     /**
+     * the attempts that a later load has found unfinished
+     */
+    interruptions?: number;
+    /**
      * of work that has ended, if the room could not apply it yet
      */
     outcome?: TaskOutcome;
