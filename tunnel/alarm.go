@@ -57,6 +57,11 @@ type RetrySink interface {
 	AlarmRetry(room wire.RoomID, epoch wire.Epoch, at int64)
 }
 
+// BusySink is an optional extension of AlarmSink, which learns from a backend which rooms have background work.
+type BusySink interface {
+	RoomBusy(room wire.RoomID, epoch wire.Epoch, isBusy bool)
+}
+
 func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
 	at := int64(min(f.Index, latestAlarm))
 	switch wire.AlarmKind(f.Size) {
@@ -69,6 +74,10 @@ func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
 	case wire.AlarmRetry:
 		if retries, ok := sink.(RetrySink); ok {
 			retries.AlarmRetry(f.Room, f.Epoch, at)
+		}
+	case wire.AlarmBusy:
+		if busy, ok := sink.(BusySink); ok {
+			busy.RoomBusy(f.Room, f.Epoch, at != 0)
 		}
 	case wire.AlarmDeleted:
 		sink.RoomDeleted(f.Room, f.Epoch)

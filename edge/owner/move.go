@@ -1,6 +1,7 @@
 package owner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,7 @@ var (
 // ErrOvertaken means that, while its move waited for requests, the room has gone to a backend other than the move's target.
 var ErrOvertaken = errors.New("the room has moved to another backend meanwhile; check 'trunkline where' and retry")
 
-// ErrRequestsOpen means that a room stays, because its move would cut a request or a stream.
+// ErrRequestsOpen means that a room stays, because its move would cut a request, a stream or background work.
 var ErrRequestsOpen = errors.New("a slow request or a stream is open")
 
 // MoveRequest asks to move a room of a given epoch to the backend To. It names the cause, and says whether the move may lose state, be
@@ -157,7 +158,7 @@ func (mv *mover) Move(ctx context.Context, q MoveRequest, handOver handOverFunc)
 	// Let the open requests finish, and make new ones wait until the move has ended. Then check again: another move may have taken the room.
 	if q.waitsForRequests(source) {
 		wait := requestWait{source: source, began: time.Now(), before: mv.rooms.Row(q.Key)}
-		resume := mv.finishRequests(ctx, source, q.ID)
+		resume := mv.finishRequests(ctx, source, q)
 		defer resume()
 		atTarget, err := mv.checkAfterWait(ctx, q, wait, checkTarget)
 		if atTarget || err != nil {
@@ -198,6 +199,9 @@ func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	t := mv.backends.Tunnel(mv.rooms.Row(key).Backend)
 	if t == nil {
 		return errDetached
+	}
+	if t.busyRooms.isBusy(key.ID, mv.rooms.Row(key).Epoch) {
+		return ErrRequestsOpen
 	}
 	h := t.backend.hostedRoom(key.ID)
 	if h == nil {
@@ -245,17 +249,19 @@ func (mv *mover) checkAfterWait(ctx context.Context, q MoveRequest, wait request
 	return false, err
 }
 
-// finishRequests pauses a room's new requests, and waits for its open ones for up to the backend's stop time, while its sessions go on. The
-// returned function ends the pause. If another move, such as a failover, begins meanwhile, finishRequests waits for its end too.
-func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, id wire.RoomID) (resume func()) {
-	h := source.backend.hostedRoom(id)
+// finishRequests waits for a room's background work, pauses its new requests and waits for its open ones, all within the backend's stop
+// time and while its sessions go on. The returned function ends the pause. If another move, such as a failover, begins meanwhile, finishRequests waits for its end too.
+func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, q MoveRequest) (resume func()) {
+	h, stop := source.backend.hostedRoom(q.ID), source.stopper.stopTime()
+	wasMoving := h != nil && h.isMoving()
+	stop.awaitWork(ctx, func() bool { return source.busyRooms.isBusy(q.ID, q.Epoch) })
+	h = cmp.Or(source.backend.hostedRoom(q.ID), h)
 	if h == nil {
 		return func() {}
 	}
 
 	requests := h.requests()
-	wasMoving := h.isMoving()
-	requests.finish(ctx, source.stopper.stopTime())
+	requests.finish(ctx, stop)
 	for !wasMoving && h.isMoving() && ctx.Err() == nil {
 		chans.Sleep(ctx, finishPoll)
 	}

@@ -207,6 +207,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 
 	c := &t.backendConn
 	t.reminders = reminders{conn: c}
+	t.busyRooms = busyRooms{conn: c}
 	t.postRelay.init(c, o.rooms, &o.Deps)
 	t.loads = roomLoads{conn: c}
 	t.fetchRelay = fetchRelay{conn: c, rooms: o.rooms, deps: &o.Deps, open: map[uint64]*relayedFetch{}}

@@ -50,6 +50,12 @@ func (s *roomStates[S]) forget(id wire.RoomID, epoch wire.Epoch) {
 	s.ifKnown(id, epoch, func(*S) { delete(s.rooms, id) })
 }
 
+func (s *roomStates[S]) isEmpty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.rooms) == 0
+}
+
 // sweep deletes the states of rooms that have left the backend without a release. It visits the states in random order, and stops once it
 // has kept sweptStates of them.
 func (s *roomStates[S]) sweep(isAssigned func(wire.RoomID, wire.Epoch) bool) {

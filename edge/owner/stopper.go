@@ -45,6 +45,7 @@ type stopper struct {
 	// These fields are constant.
 	conn       *backendConn
 	deps       *Deps
+	busy       *busyRooms
 	rooms      func() []*HostedRoom // of the backend
 	lastSerial func() uint64        // of the node's newest session
 	move       func(context.Context, MoveRequest, handOverFunc) error
@@ -87,14 +88,16 @@ func (s *stopper) PrepareStop(done func()) {
 	})
 }
 
-// awaitStop waits until a stopping backend's requests have finished or their time is up, and moves its idle rooms to other backends
+// awaitStop waits until a stopping backend's background work and requests have finished or their time is up, and moves its idle rooms to other backends
 // meanwhile. It then waits up to tailWait for the ends of responses to leave for other nodes.
 func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 	waiting, finished := context.WithCancel(ctx)
 	defer finished()
 	s.conn.env.Go(func(context.Context) {
 		defer finished()
-		requests.finish(waiting, s.stopTime())
+		stop := s.stopTime()
+		stop.awaitWork(waiting, s.busy.hasBusyRoom)
+		requests.finish(waiting, stop)
 	})
 
 	tried := make(map[*HostedRoom]bool)
@@ -111,8 +114,8 @@ func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 	s.awaitTails(ctx)
 }
 
-// moveIdleRooms moves a stopping backend's rooms to healthy backends if they have no slow request with a serial up to newest, so that they
-// need not wait for other rooms. It tries each room once, records that in tried, and waits for the moves. It skips unconfirmed rooms, and
+// moveIdleRooms moves a stopping backend's rooms to healthy backends if they have no background work and no slow request with a serial up
+// to newest, so that they need not wait for other rooms. It tries each room once, records that in tried, and waits for the moves. It skips unconfirmed rooms, and
 // moves none without a leader or if the app's rooms end with their backend. A room that is not moved here leaves when the backend exits.
 func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, newest uint64, tried map[*HostedRoom]bool) {
 	c := s.conn
@@ -127,7 +130,7 @@ func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, new
 	moves.SetLimit(idleMoves)
 	for _, h := range s.rooms() {
 		row := c.row(h.room.ID)
-		if ctx.Err() != nil || tried[h] || row.Pending || row.Tentative || requests.hasSlowRequest(h, newest) {
+		if ctx.Err() != nil || tried[h] || row.Pending || row.Tentative || s.busy.isBusy(h.room.ID, h.epoch) || requests.hasSlowRequest(h, newest) {
 			continue
 		}
 		q := MoveRequest{Key: h.room.Key, Epoch: h.epoch, To: s.successor(h), Cause: "drain", DiscardState: !c.HasStore()}

@@ -18,6 +18,7 @@ type Tunnel struct {
 	// These parts are embedded, so their exported methods and fields become those of Tunnel. Each part guards its own state.
 	backendConn // names the backend, and answers it
 	reminders   // keeps the table's reminders in step with the rooms' alarms
+	busyRooms   // knows which rooms have background work
 	releaser    // removes the rows of unloaded rooms
 	stopper     // lets requests finish before a planned end
 	postRelay   // passes the rooms' posts to their targets
@@ -61,7 +62,9 @@ func (t *Tunnel) bind(b *backend, gen wire.Gen, grace time.Duration, moved bool)
 	t.TunnelID = TunnelID{b.id, gen}
 	t.grace.Store(int64(b.graceFor(grace)))
 	o := t.owner
-	t.stopper = stopper{conn: &t.backendConn, deps: &o.Deps, rooms: b.allRooms, lastSerial: o.lastSerial.Load, move: o.mover.Move}
+	t.stopper = stopper{
+		conn: &t.backendConn, deps: &o.Deps, busy: &t.busyRooms, rooms: b.allRooms, lastSerial: o.lastSerial.Load, move: o.mover.Move,
+	}
 	t.driver = b.protocol.Drive(t, t.process, moved)
 }
 
@@ -327,6 +330,7 @@ func (t *Tunnel) CurrentGrace() time.Duration { return time.Duration(t.grace.Loa
 // sweep lets the tunnel's parts free their stale state, and records the backend's store if the table lacks it. Owner.Sweep calls it.
 func (t *Tunnel) sweep() {
 	t.reminders.sweep()
+	t.busyRooms.sweep()
 	t.releaser.sweep()
 	t.loads.sweep()
 	t.byTrace.sweep()

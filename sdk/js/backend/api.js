@@ -114,9 +114,9 @@ export class Room {
   }
 
   /**
-   * Keeps an empty room loaded while `condition` returns true, for work that runs outside its handlers. If the room also has an alarm, and
-   * leaves this backend meanwhile, the next backend loads it without waiting for the alarm's time.
-   * @param {() => boolean} condition is polled about once a second after the room has become idle. An exception counts as false
+   * Keeps an empty room loaded while `condition` returns true, for work that runs outside its handlers. A planned move or stop first waits for
+   * that work, within `finishWithin`. If the room has an alarm and leaves all the same, the next backend loads it without waiting for the alarm.
+   * @param {() => boolean} condition is checked after each handler, so end the work in `room.do`. An exception counts as false
    */
   keepLoadedWhile(condition) {
     this.#state.expiry.keepWhile(condition);

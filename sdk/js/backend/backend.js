@@ -88,7 +88,7 @@ export { issueToken } from "./token.js";
  * @property {number} [rejoinWait] the milliseconds that a session has to resume after a broken connection, 10,000 by default
  * @property {number} [grace] the milliseconds for which the backend keeps its rooms after its tunnel breaks, if that is less than the
  *   node's `--grace`. It is at least 200. While the round trip to the node exceeds half of it, the backend asks for more
- * @property {number} [finishWithin] the milliseconds that HTTP requests may take to finish when the backend closes, or when their room
+ * @property {number} [finishWithin] the milliseconds that HTTP requests and background tasks may take to finish when the backend closes, or when their room
  *   moves or is released. Event streams are not waited for. It is 20,000 by default, and at most one hour
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store/store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ROOM_STORE } from "../backend/tunnel/bodies.js";
+import { BUSY } from "../backend/room/reminder.js";
+import { ALARM, ROOM_STORE } from "../backend/tunnel/bodies.js";
 import { ACK, DATA, UNRELIABLE } from "../codec.js";
 import { START, World } from "./alarms.js";
 
@@ -99,6 +100,14 @@ test("keepLoadedWhile: an empty room stays loaded until the condition is false, 
   isBusy = false;
   await world.pass(1000);
   assert.deepEqual(world.take(), ["rest 900000", "release"]);
+});
+
+test("keepLoadedWhile: the node learns when the work begins and ends, and again on a new tunnel", async (t) => {
+  let isBusy = false;
+  const { backend } = await keeping(t, () => isBusy);
+  for (const next of [true, true, false, true]) await backend.request(() => void (isBusy = next));
+  backend.router.rooms.get(2n).reminder.resume();
+  assert.deepEqual(backend.frames.filter(({ type, size }) => type === ALARM && size === BUSY).map(({ index }) => index), [1, 0, 1, 1]);
 });
 
 test("keepLoadedWhile: an exception counts as false", async (t) => {

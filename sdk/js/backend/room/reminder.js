@@ -4,7 +4,7 @@ import { ALARM, MORE_RETRIES } from "../tunnel/bodies.js";
 /** @import { RoomState } from "./room.js" */
 
 /** The kinds of Alarm frames, in which a backend and its node talk about a room's reminder. */
-export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
+export const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6, BUSY = 7;
 /** The pauses before the backend asks again to pin a room's reminder: after no answer, and after the node's refusal. */
 const REPEAT_MS = 2000, REFUSED_MS = 30_000;
 /** The shortest time between two reports of the alarm's time to the node. */
@@ -24,6 +24,7 @@ export class Reminder {
   #log;
   /** The time of the committed alarm, or 0. */
   #time = 0;
+  #isBusy = false;
   /** @type {NodeJS.Timeout | undefined} */
   #pinTimer;
   /** @type {NodeJS.Timeout | undefined} */
@@ -85,13 +86,21 @@ export class Reminder {
     if (kind !== PIN) return;
     this.#state = "pinned";
     clearTimeout(this.#pinTimer);
+    if (this.#isBusy) this.#send(BUSY, 1); // the node ignores a report for a room that it has yet to assign
     this.#onAnswer();
   }
 
-  /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, and the alarm's time. */
+  /** Tells the node when background work begins or ends, so that a planned move or stop waits for it. @param {boolean} isBusy */
+  reportBusy(isBusy) {
+    if (isBusy !== this.#isBusy) this.#send(BUSY, Number(isBusy));
+    this.#isBusy = isBusy;
+  }
+
+  /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, the alarm's time and busy work. */
   resume() {
     if (this.#state === "asked" || this.#state === "refused") this.#ask();
     if (this.#time) this.#report();
+    if (this.#isBusy) this.#send(BUSY, 1);
   }
 
   /** Tells the node in an Alarm frame that the release which follows ends a deleted room, unless the node does not support alarms. */

@@ -177,6 +177,7 @@ export class RoomState {
       this.#router.fairShare.noteTask(this);
       await task();
       this.trace.end();
+      this.reminder.reportBusy(this.expiry.isKept);
       this.#heartbeatsInTask = 0;
       if (performance.now() < sliceEnd) continue;
       await nextTurn();

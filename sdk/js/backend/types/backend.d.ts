@@ -99,7 +99,7 @@ export type Options = {
      */
     grace?: number;
     /**
-     * the milliseconds that HTTP requests may take to finish when the backend closes, or when their room
+     * the milliseconds that HTTP requests and background tasks may take to finish when the backend closes, or when their room
      * moves or is released. Event streams are not waited for. It is 20,000 by default, and at most one hour
      */
     finishWithin?: number;

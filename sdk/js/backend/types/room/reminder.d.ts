@@ -5,7 +5,7 @@ import type { RoomState } from "./room.js";
 /** @import { Log } from "../backend.js" */
 /** @import { RoomState } from "./room.js" */
 /** The kinds of Alarm frames, in which a backend and its node talk about a room's reminder. */
-export declare const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6;
+export declare const PIN = 1, REPORT = 2, REST = 3, REFUSED = 4, DELETED = 5, RETRY = 6, BUSY = 7;
 /**
  * The backend's side of a room's reminder, with which the cluster loads the room for its alarm or its unsent posts. While the store has
  * either, the cluster must have a reminder that is due no later. A pinned reminder is due at once, so it covers every alarm and post of
@@ -39,7 +39,9 @@ export declare class Reminder {
      * @param {Required<Frame>} frame
      */
     receive({ size: kind, payload }: Required<Frame>): void;
-    /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, and the alarm's time. */
+    /** Tells the node when background work begins or ends, so that a planned move or stop waits for it. @param {boolean} isBusy */
+    reportBusy(isBusy: boolean): void;
+    /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, the alarm's time and busy work. */
     resume(): void;
     /** Tells the node in an Alarm frame that the release which follows ends a deleted room, unless the node does not support alarms. */
     reportDeletion(): void;
