@@ -7,9 +7,9 @@ import { rooms } from "../rooms.ts";
 import { listen } from "./listen.ts";
 
 /** Starts a game in which Ann has joined the board with 5 credits. */
-async function start(t: TestContext, model: RequestListener = mockModel(0)) {
+async function start(t: TestContext, model: RequestListener = mockModel(0), allowFailures = false) {
   process.env.MODEL_URL = await listen(t, model);
-  const game = await startGame(t, rooms), ann = game.as("ann").board();
+  const game = await startGame(t, rooms, { allowFailures }), ann = game.as("ann").board();
   await ann.joined;
   await game.server.board().credit("ann", 5);
   return { game, ann };
@@ -45,7 +45,7 @@ test("a crash restarts the stream with the same key, and charges once", async (t
 });
 
 test("a story is refunded once after its third failure", async (t) => {
-  const { game, ann } = await start(t);
+  const { game, ann } = await start(t, mockModel(0), true);
   let attempts = 0;
   ann.on("wrote", ({ index }) => attempts += index === 0 ? 1 : 0);
   await ann.request("how to fail");

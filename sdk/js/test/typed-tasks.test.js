@@ -129,9 +129,11 @@ test("a cancelled, replaced or deleted task is aborted, and its late result and 
 test("failed work is retried with backoff and then reported, and a refusal or a result that is not JSON is final", async (t) => {
   const ends = { down: () => Promise.reject(new Error("down")), refused: () => refuse("declined", "no funds"), date: () => new Date() };
   const errors = [], { rooms, attempts } = gameWith((input) => ends[input](), { attempts: 4 });
-  const game = await start(t, rooms, { onError: (error, context) => errors.push(`${context.function}: ${error.message}`) }), ann = game.as("ann").desk();
+  const onError = (error, context) => errors.push(`${context.function}: ${error.message}`);
+  const game = await start(t, rooms, { onError, allowFailures: true }), ann = game.as("ann").desk();
   await ann.begin({ input: "down" });
   await until(() => errors.length);
+  assert.deepEqual(game.failures, [], "a single failure would undo a rollout");
   await game.advance(1000);
   await game.advance(2000);
   const [{ status, at, attempts: count, error }] = await game.tasks("desk");
@@ -147,7 +149,7 @@ test("failed work is retried with backoff and then reported, and a refusal or a 
     { message: "down", input: "down" }, { message: "no funds", code: "declined", input: "refused" }, { message: notJSON, input: "date" },
   ]);
   assert.deepEqual([attempts.length, errors], [6, [...Array(4).fill("desk.job: down"), `desk.job: ${notJSON}`]]);
-  assert.deepEqual(game.failures, []);
+  assert.equal(game.failures.length, 4);
 });
 
 test("work that times out is aborted, and a final failure without a handler counts as the room's exception", async (t) => {
@@ -161,7 +163,7 @@ test("work that times out is aborted, and a final failure without a handler coun
 });
 
 test("the test kit times out running work without waiting", async (t) => {
-  const { rooms, attempts } = gameWith(untilAborted, { attempts: 2 }), game = await start(t, rooms), ann = game.as("ann").desk();
+  const { rooms, attempts } = gameWith(untilAborted, { attempts: 2 }), game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
   await ann.begin();
   await game.timeOutTasks();
   assert.equal((await game.tasks("desk"))[0].status, "retrying");
@@ -171,7 +173,7 @@ test("the test kit times out running work without waiting", async (t) => {
 });
 
 test("work that crashes keep interrupting restarts after random pauses, and finally fails", async (t) => {
-  const { rooms, attempts } = gameWith(untilAborted), game = await start(t, rooms), ann = game.as("ann").desk();
+  const { rooms, attempts } = gameWith(untilAborted), game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
   for (let i = 0; i < 8; i++) await ann.begin();
   for (const [i, [least, most]] of [[0, 0], [0, 0], [5, 20], [20, 80], [80, 300]].entries()) {
     await until(() => attempts.length === 8 * (i + 1));
@@ -215,15 +217,29 @@ test("a task that was missing is retried like any other once a release has it ag
   assert.deepEqual(ann.state.results, ["second"]);
 });
 
-test("work cannot change the room", async (t) => {
+test("work can neither change the room nor read its user, and is not retried for trying", async (t) => {
   const misuses = { write: (room) => room.state.results.push(1), post: (room) => room.post("x", "y"), start: (room) => room.job.start() };
-  const { rooms } = gameWith(function (input) {
+  misuses.user = (room) => room.user;
+  const { rooms, attempts } = gameWith(function (input) {
     misuses[input](this);
-  }, { attempts: 1 });
-  const game = await start(t, rooms), ann = game.as("ann").desk();
+  });
+  const game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
   for (const input of Object.keys(misuses)) await ann.begin({ input });
   await game.awaitTasks();
   assert.equal(ann.state.results.filter(({ message }) => /in a task's work; return a result, and apply it in done$/.test(message)).length, 3);
+  assert.match(ann.state.results.at(-1).message, /a task has no user/);
+  assert.equal(attempts.length, 4);
+});
+
+test("a timer that reads this.user is blocked, instead of acting for nobody", async (t) => {
+  class Refunds extends Room {
+    state = { coins: {} };
+    refund = task({ done: () => void (this.state.coins[this.user] = 1) });
+  }
+  const game = await start(t, { refunds: Refunds }, { allowFailures: true });
+  await game.do("refunds", "", (room) => room.refund.start());
+  await game.awaitTasks();
+  assert.match((await game.tasks("refunds"))[0].error, /pass this.user in the task's input/);
 });
 
 test("a release that lacks a task or throws in done loses neither it nor its result", async (t) => {

@@ -85,13 +85,13 @@ export class Reporter {
   }
 
   /**
-   * Logs an exception that the game expects, so that it does not count against the room in the console or a rollout.
-   * @param {unknown} error @param {ErrorContext} context @param {string} consequence
+   * Logs an exception that will be retried, without counting it against the room in the console or a rollout.
+   * @param {unknown} error @param {ErrorContext} context
    */
-  tolerate(error, context, consequence) {
+  tolerate(error, context) {
     const frame = error instanceof Error ? /^ +(at .*)/m.exec(error.stack ?? "")?.[1] : undefined;
     const what = `${messageOf(error)}${frame ? ` (${frame})` : ""}`;
-    this.#log.warn(printable(`trunkline: ${context.function} in room ${JSON.stringify(context.room)} failed, ${consequence}: ${what}`));
+    this.#log.warn(printable(`trunkline: ${context.function} in room ${JSON.stringify(context.room)} failed, and will be retried: ${what}`));
     this.notify(error, context);
   }
 }

@@ -42,14 +42,14 @@ export class Room {
   /** The part of the room's name after the colon, or "" for a name without one. @readonly */
   id = constructedID;
 
-  /** The ID of the user who calls, joins, leaves or views. It is "" in all other functions. */
+  /** The ID of the user who calls, joins, leaves or views. It throws in a task's handlers, and is "" in all other functions. */
   get user() {
-    return runOf(this).caller.user ?? "";
+    return runOf(this).identity.user ?? "";
   }
 
   /** The display name of the user who calls, joins or views. */
   get userName() {
-    return runOf(this).caller.name ?? "";
+    return runOf(this).identity.name ?? "";
   }
 
   /** In a method that a post runs, the name of the sending room, such as "bag:ann". It is "" in all other functions. */

@@ -21,6 +21,7 @@ import { originalOf } from "./loans.js";
  * @property {string} name the function's name
  * @property {Caller} [caller]
  * @property {Access} [access]
+ * @property {boolean} [isTask] whether the function is one of a task's handlers
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
@@ -119,6 +120,8 @@ export class Run {
   hasReadCaller = false;
   /** Whether the function has read the state, the online users or the alarm. */
   hasReadRoom = false;
+  /** Whether the function has used the room in a way that can never work. */
+  hasMisused = false;
   isDeleting = false;
   /** The code of the last call of `refuse`. @type {string | undefined} */
   refusedWith;
@@ -130,6 +133,7 @@ export class Run {
   kicks = [];
   builtins = new BuiltinWatch();
   #caller;
+  #isTask;
   #before;
   #online;
   #alarmAt;
@@ -137,12 +141,13 @@ export class Run {
   #draft;
 
   /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
-  constructor(surroundings, { state, online, alarmAt, tasks }, { name, caller = {}, access = "write", depth = 0 }) {
+  constructor(surroundings, { state, online, alarmAt, tasks }, { name, caller = {}, access = "write", depth = 0, isTask = false }) {
     this.name = name;
     this.depth = depth;
     this.surroundings = surroundings;
     this.#caller = caller;
     this.access = access;
+    this.#isTask = isTask;
     this.tasks = tasks;
     this.#online = online;
     this.#alarmAt = alarmAt;
@@ -157,6 +162,12 @@ export class Run {
   get caller() {
     this.hasReadCaller = true;
     return this.#caller;
+  }
+
+  /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */
+  get identity() {
+    if (this.#isTask) throw this.#misuse("a task has no user; pass this.user in the task's input");
+    return this.caller;
   }
 
   get online() {
@@ -249,6 +260,7 @@ export class Run {
   explain(error) {
     if (!(error instanceof TypeError) || !FROZEN.test(error.message)) return error;
     if (this.access === "unsaved" || this.access === "work") {
+      this.hasMisused = true;
       return new TypeError(`${error.message}; cannot change the state in ${PLACES[this.access]}`, { cause: error });
     }
     const paths = this.#draft?.findFrozen().join(" or ");
@@ -290,6 +302,12 @@ export class Run {
 
   /** @param {string} action */
   #requireWrite(action) {
-    if (this.access !== "write") throw new Error(`cannot ${action} in ${PLACES[this.access]}`);
+    if (this.access !== "write") throw this.#misuse(`cannot ${action} in ${PLACES[this.access]}`);
+  }
+
+  /** @param {string} message */
+  #misuse(message) {
+    this.hasMisused = true;
+    return new Error(message);
   }
 }

@@ -44,7 +44,7 @@ export class TaskRunner {
     record.tasks = saved.map(afterLoad);
     const hasChanged = record.tasks.some((task, i) => task !== saved[i]), abandoned = record.tasks.filter((task, i) => task.outcome !== saved[i].outcome);
     void room.do(() => {
-      for (const { name } of abandoned) this.#reportFinal(name, new Error(INTERRUPTED));
+      for (const { name } of abandoned) this.#report(name, new Error(INTERRUPTED));
       if (this.#tasks.length) alarm.recover();
       if (hasChanged) this.#store(this.#tasks);
       else this.advance();
@@ -158,29 +158,21 @@ export class TaskRunner {
 
   /** @param {SavedTask} task @param {{ error: unknown, isFinal: boolean }} end */
   #fail(task, { error, isFinal }) {
-    const { instance, settings } = this.#host, { attempts = 0 } = instance.tasks.get(task.name) ?? {};
-    const failures = (task.failures ?? 0) + 1, message = messageOf(error);
-    if (!isFinal && failures < attempts) {
-      settings.reporter.tolerate(error, this.#contextOf(task.name), `and will be retried (failure ${failures} of ${attempts})`);
-      return this.#store(this.#with({ ...task, failures, error: message, at: retryTime(failures) }));
-    }
-
+    const { instance, settings, room, kind } = this.#host, { attempts = 0 } = instance.tasks.get(task.name) ?? {};
+    const failures = (task.failures ?? 0) + 1, message = messageOf(error), isRetried = !isFinal && failures < attempts;
     if (error instanceof Refusal) return this.#finish(task, { failure: { message, code: error.code } });
-    this.#reportFinal(task.name, error);
-    return this.#finish(task, { failure: { message } });
+
+    // One failure is usually another service's, and must not undo a rollout. A broken release fails again a second later.
+    if (isRetried && failures === 1) settings.reporter.tolerate(error, { room: room.name, function: `${kind.name}.${task.name}`, user: undefined });
+    else this.#report(task.name, error);
+    if (!isRetried) return this.#finish(task, { failure: { message } });
+    this.#store(this.#with({ ...task, failures, error: message, at: retryTime(failures) }));
   }
 
-  /** A failure counts against the room only if the game does not expect it. @param {string} name @param {unknown} error */
-  #reportFinal(name, error) {
-    const host = this.#host, context = this.#contextOf(name);
-    if (host.instance.tasks.get(name)?.failed) host.settings.reporter.tolerate(error, context, "and will not be retried");
-    else host.report(new FunctionError(host.kind.name, { name }, error), context.function);
-  }
-
-  /** @param {string} name */
-  #contextOf(name) {
-    const { room, kind } = this.#host;
-    return { room: room.name, function: `${kind.name}.${name}`, user: undefined };
+  /** @param {string} name @param {unknown} error */
+  #report(name, error) {
+    const host = this.#host;
+    host.report(new FunctionError(host.kind.name, { name }, error), `${host.kind.name}.${name}`);
   }
 
   /**
@@ -199,7 +191,7 @@ export class TaskRunner {
     this.isFinishing = true;
     this.cancel(id);
     try {
-      await host.run({ name, action, lacksCaller: true });
+      await host.run({ name, action, lacksCaller: true, isTask: true });
     } catch (error) {
       const blocked = (task.blocked ?? 0) + 1, message = messageOf(error instanceof FunctionError ? error.cause : error);
       this.#store([...this.#tasks, { ...task, outcome, blocked, error: message, at: retryTime(blocked) }]);

@@ -19,7 +19,7 @@ class WorkRun extends Run {
 
   /** @param {Host} host @param {Moment} moment @param {string} name @param {AbortSignal} signal */
   constructor(host, moment, name, signal) {
-    super(host.surroundings, moment, { name, access: "work" });
+    super(host.surroundings, moment, { name, access: "work", isTask: true });
     this.#host = host;
     this.#signal = signal;
   }
@@ -44,7 +44,7 @@ export async function runWork(host, moment, { id, name, input, runs = 1 }, signa
   try {
     return endOf(await run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal: own.signal })));
   } catch (error) {
-    return { error: run.explain(error), isFinal: error instanceof Refusal };
+    return { error: run.explain(error), isFinal: error instanceof Refusal || run.hasMisused };
   } finally {
     if (!signal.aborted) run.end(); // the callbacks of aborted work may still send events, which is not a mistake
   }

@@ -138,4 +138,4 @@ const store = {
     return created;
   },
 };
-await serveInFleet({ dice: isOptimistic ? OptimisticDice : Dice, ledger: Ledger }, { store });
+await serveInFleet({ dice: isOptimistic ? OptimisticDice : Dice, ledger: Ledger }, { store, finishWithin: 500 }); // these rooms always have work

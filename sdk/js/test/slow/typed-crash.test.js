@@ -12,7 +12,7 @@ import { Page, Server, tokensOf } from "./typed-callers.js";
 import { Fleet } from "./typed-fleet.js";
 
 const FAULTS = ["before", "after", "move", "before", "after", "stop", "after", "move"];
-const USERS = ["ann", "bob", "joe"], ROOMS = ["1", "2"], CALLS_BETWEEN_FAULTS = 120;
+const USERS = ["ann", "bob", "joe"], ROOMS = ["1", "2"], CALLS_BETWEEN_FAULTS = 250;
 /** How a task of each plan ends, unless it is cancelled. */
 const OUTCOMES = { plain: "done", delayed: "done", flaky: "done", timer: "rang", broken: "an outage", refusing: "declined" };
 

@@ -68,6 +68,20 @@ describe("in an empty room", { concurrency: 4 }, () => {
     });
   }
 
+  for (const [way, depart] of Object.entries(DEPARTURES).slice(1)) {
+    test(`a short task finishes on its backend before ${way}`, async (t) => {
+      const { fleet, first } = await begin(t, { delay: 600_000 }, node, { WORK_MS: 4000 }), second = await fleet.start();
+      await fleet.connectServer().report("1").begin({ hangs: true });
+      await depart(fleet, first, second);
+      assert.deepEqual((await fleet.stored(ROOM)).state.results, [`attempt 1 on ${first.name}`]);
+    });
+  }
+
+  test("a rollout rejects a release whose work throws", async (t) => {
+    const { fleet } = await begin(t, { hangs: true }), broken = await fleet.start({ BROKEN: "1" });
+    await assert.rejects(fleet.command("rollout", broken.name, "--watch", "20s"), ({ stdout, stderr }) => /report\.write/.test(stdout + stderr));
+  });
+
   test("a running task resumes promptly when a backend returns after the only one got SIGTERM", async (t) => {
     const begun = await begin(t, { hangs: true }), { fleet, first } = begun;
     await fleet.stop(first, "SIGTERM");

@@ -49,10 +49,10 @@ export declare class Reporter {
      */
     notify(error: unknown, context: ErrorContext): void;
     /**
-     * Logs an exception that the game expects, so that it does not count against the room in the console or a rollout.
-     * @param {unknown} error @param {ErrorContext} context @param {string} consequence
+     * Logs an exception that will be retried, without counting it against the room in the console or a rollout.
+     * @param {unknown} error @param {ErrorContext} context
      */
-    tolerate(error: unknown, context: ErrorContext, consequence: string): void;
+    tolerate(error: unknown, context: ErrorContext): void;
 }
 /** Describes any thrown value briefly. @param {unknown} error */
 export declare function messageOf(error: unknown): string;

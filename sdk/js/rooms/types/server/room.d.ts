@@ -19,7 +19,7 @@ export declare function construct(Class: RoomClass, id: string): Room & import("
 export declare class Room {
     /** The part of the room's name after the colon, or "" for a name without one. @readonly */
     readonly id: string;
-    /** The ID of the user who calls, joins, leaves or views. It is "" in all other functions. */
+    /** The ID of the user who calls, joins, leaves or views. It throws in a task's handlers, and is "" in all other functions. */
     get user(): string;
     /** The display name of the user who calls, joins or views. */
     get userName(): string;

@@ -27,6 +27,10 @@ export type Invocation = {
     caller?: Caller;
     access?: Access;
     /**
+     * whether the function is one of a task's handlers
+     */
+    isTask?: boolean;
+    /**
      * the length of the chain of asks that led to the function
      */
     depth?: number;
@@ -97,6 +101,8 @@ export declare class Run {
     hasReadCaller: boolean;
     /** Whether the function has read the state, the online users or the alarm. */
     hasReadRoom: boolean;
+    /** Whether the function has used the room in a way that can never work. */
+    hasMisused: boolean;
     isDeleting: boolean;
     /** The code of the last call of `refuse`. @type {string | undefined} */
     refusedWith: string | undefined;
@@ -115,10 +121,12 @@ export declare class Run {
     }[];
     builtins: BuiltinWatch;
     /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
-    constructor(surroundings: Surroundings, { state, online, alarmAt, tasks }: Moment, { name, caller, access, depth }: Invocation);
+    constructor(surroundings: Surroundings, { state, online, alarmAt, tasks }: Moment, { name, caller, access, depth, isTask }: Invocation);
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
+    /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */
+    get identity(): Caller;
     get online(): readonly string[];
     get alarmAt(): number | null;
     /** The sessions of the online users. A view cannot use them, because it is not updated when sessions change. */
