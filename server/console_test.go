@@ -34,7 +34,7 @@ func callAdmin(t *testing.T, n *node, request string, header http.Header, body s
 }
 
 var (
-	publicRoute   = regexp.MustCompile(`^GET /(\{\$\}|livez|readyz|[\w-]+\.(js|css|svg))$| /v1/console/login$`)
+	publicRoute   = regexp.MustCompile(`^GET /(\{\$\}|livez|readyz|[\w-]+\.(js|css|svg)|rooms/(page|shared)/\w+\.js)$| /v1/console/login$`)
 	pathParameter = regexp.MustCompile(`\{\w+\}`)
 )
 

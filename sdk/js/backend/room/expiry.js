@@ -1,9 +1,8 @@
-import { holds } from "../checks.js";
 import { looksLikeName } from "./name.js";
 /** @import { RoomState } from "./room.js" */
 
 const IDLE_MS = 60_000;
-/** The time between the checks of an idle room that its alarm, its posts or the application keep loaded. */
+/** The time between the checks of an idle room that its alarm or its posts keep loaded. */
 const ALARM_CHECK_MS = 1000;
 
 /**
@@ -25,8 +24,6 @@ export class Expiry {
   #lastUsed = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
-  /** @type {(() => boolean) | undefined} */
-  #keepWhile;
 
   /** @param {RoomState} room @param {number} [releaseAfter] */
   constructor(room, releaseAfter) {
@@ -37,16 +34,6 @@ export class Expiry {
   /** Whether the backend has a store, but the room is not in it and has accepted no caller yet. Its first commit waits until it has. */
   get isNew() {
     return !this.#hasAccepted && Boolean(this.#room.stored) && !this.#room.wasStored;
-  }
-
-  /** Whether `room.keepLoadedWhile` applies. */
-  get isKept() {
-    return holds(this.#keepWhile);
-  }
-
-  /** @param {() => boolean} condition */
-  keepWhile(condition) {
-    this.#keepWhile = condition;
   }
 
   /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
@@ -160,7 +147,7 @@ export class Expiry {
 
       if (room.phase !== "active" || !room.empty) return;
       if (this.#use !== "nobody" && (!room.stored || left > 0)) this.#checkAfter(left);
-      else if (room.reminder.missing || room.alarm.near && room.reminder.exists || room.posts.keepsRoom || this.isKept) this.#checkAfter(ALARM_CHECK_MS);
+      else if (room.reminder.missing || room.alarm.near && room.reminder.exists || room.posts.keepsRoom) this.#checkAfter(ALARM_CHECK_MS);
       else room.release();
     });
   }
