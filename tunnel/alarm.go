@@ -1,6 +1,10 @@
 package tunnel
 
-import "github.com/trunkline-edge/trunkline/wire"
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
 
 // This file sends and handles Alarm frames, with which a backend has the node keep its rooms' reminders. They need wire.FeatureAlarms.
 // Times are Unix milliseconds, and 0 means no alarm.
@@ -59,7 +63,8 @@ type RetrySink interface {
 
 // BusySink is an optional extension of AlarmSink, which learns from a backend which rooms have background work.
 type BusySink interface {
-	RoomBusy(room wire.RoomID, epoch wire.Epoch, isBusy bool)
+	// RoomBusy is called with the age of a room's oldest work, or 0 if it has none. The age is at most MaxFinishTime.
+	RoomBusy(room wire.RoomID, epoch wire.Epoch, age time.Duration)
 }
 
 func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
@@ -77,7 +82,7 @@ func handleBackendAlarm(f *wire.Frame, sink AlarmSink) {
 		}
 	case wire.AlarmBusy:
 		if busy, ok := sink.(BusySink); ok {
-			busy.RoomBusy(f.Room, f.Epoch, at != 0)
+			busy.RoomBusy(f.Room, f.Epoch, time.Duration(min(at, MaxFinishTime.Milliseconds()))*time.Millisecond)
 		}
 	case wire.AlarmDeleted:
 		sink.RoomDeleted(f.Room, f.Epoch)

@@ -16,7 +16,7 @@ const (
 	AlarmRefused                      // the node's answer to an AlarmHold that it cannot fulfil, with a reason
 	AlarmDeleted                      // the RoomRelease that follows ends a deleted room, whose name may then open in any region
 	AlarmRetry                        // with MoreRetries, before AlarmRest: the room's failed posts or alarm are due again at this time
-	AlarmBusy                         // the room has background work if the frame's time is not 0. Planned moves and stops wait for that
+	AlarmBusy                         // the index is the age in milliseconds of the room's oldest background work, or 0 if it has none
 )
 
 // These values of a Finish frame's index field let requests finish before a backend (B) stops: B states how long they may take and asks to

@@ -200,7 +200,7 @@
 // precedes a RoomRelease, whose log entry then sets the reminder to that time, or removes it. Without AlarmRest, it stays due.
 // With MoreRetries, AlarmRest has only the time of an alarm that has not failed, and AlarmRetry precedes it if the room must also be
 // loaded to retry posts or an alarm. Such a wake may come late, and comes early when the app's backends change.
-// AlarmBusy starts or ends a period of background work. It holds for one tunnel, so B repeats it on the next.
+// B sends AlarmBusy when a room's oldest background work changes, and on a new tunnel. A planned move or stop waits for earlier work.
 // AlarmDeleted precedes the release of a deleted room, so that the table forgets the room's home.
 //
 // When a reminder is due and its room is not loaded, a node sends the room a GET request with RequestWake. B loads the room and

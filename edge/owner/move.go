@@ -200,7 +200,7 @@ func (mv *mover) AwaitQuickRequests(ctx context.Context, key room.Key) error {
 	if t == nil {
 		return errDetached
 	}
-	if t.busyRooms.isBusy(key.ID, mv.rooms.Row(key).Epoch) {
+	if t.hasWorkFrom(key.ID, mv.rooms.Row(key).Epoch, time.Now()) {
 		return ErrRequestsOpen
 	}
 	h := t.backend.hostedRoom(key.ID)
@@ -254,7 +254,7 @@ func (mv *mover) checkAfterWait(ctx context.Context, q MoveRequest, wait request
 func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, q MoveRequest) (resume func()) {
 	h, stop := source.backend.hostedRoom(q.ID), source.stopper.stopTime()
 	wasMoving := h != nil && h.isMoving()
-	stop.awaitWork(ctx, func() bool { return source.busyRooms.isBusy(q.ID, q.Epoch) })
+	stop.awaitWork(ctx, func() bool { return source.hasWorkFrom(q.ID, q.Epoch, stop.start()) })
 	h = cmp.Or(source.backend.hostedRoom(q.ID), h)
 	if h == nil {
 		return func() {}

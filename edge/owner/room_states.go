@@ -50,10 +50,16 @@ func (s *roomStates[S]) forget(id wire.RoomID, epoch wire.Epoch) {
 	s.ifKnown(id, epoch, func(*S) { delete(s.rooms, id) })
 }
 
-func (s *roomStates[S]) isEmpty() bool {
+// contains reports whether matches, which runs under the lock, is true for any room's state.
+func (s *roomStates[S]) contains(matches func(*S) bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.rooms) == 0
+	for _, state := range s.rooms {
+		if matches(&state.value) {
+			return true
+		}
+	}
+	return false
 }
 
 // sweep deletes the states of rooms that have left the backend without a release. It visits the states in random order, and stops once it

@@ -91,12 +91,12 @@ func (s *stopper) PrepareStop(done func()) {
 // awaitStop waits until a stopping backend's background work and requests have finished or their time is up, and moves its idle rooms to other backends
 // meanwhile. It then waits up to tailWait for the ends of responses to leave for other nodes.
 func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
+	stop := s.stopTime()
 	waiting, finished := context.WithCancel(ctx)
 	defer finished()
 	s.conn.env.Go(func(context.Context) {
 		defer finished()
-		stop := s.stopTime()
-		stop.awaitWork(waiting, s.busy.hasBusyRoom)
+		stop.awaitWork(waiting, func() bool { return s.busy.anyHasWorkFrom(stop.start()) })
 		requests.finish(waiting, stop)
 	})
 
@@ -107,17 +107,18 @@ func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 		if !slept {
 			break
 		}
-		s.moveIdleRooms(waiting, requests, newest, tried)
+		s.moveIdleRooms(waiting, requests, newest, stop.start(), tried)
 		newest = s.lastSerial()
 	}
 
 	s.awaitTails(ctx)
 }
 
-// moveIdleRooms moves a stopping backend's rooms to healthy backends if they have no background work and no slow request with a serial up
-// to newest, so that they need not wait for other rooms. It tries each room once, records that in tried, and waits for the moves. It skips unconfirmed rooms, and
-// moves none without a leader or if the app's rooms end with their backend. A room that is not moved here leaves when the backend exits.
-func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, newest uint64, tried map[*HostedRoom]bool) {
+// moveIdleRooms moves a stopping backend's rooms to healthy backends, so that they need not wait for other rooms, unless they have a slow
+// request with a serial up to newest, or background work from before the stop began. It tries each room once, records that in tried, and
+// waits for the moves. It skips unconfirmed rooms, and moves none without a leader or if the app's rooms end with their backend. A room
+// that is not moved here leaves when the backend exits.
+func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, newest uint64, began time.Time, tried map[*HostedRoom]bool) {
 	c := s.conn
 	if s.deps.RoomsEnd(c.process.App) || c.env.Table.Level() < placement.TransferLevel {
 		return
@@ -130,7 +131,10 @@ func (s *stopper) moveIdleRooms(ctx context.Context, requests requestWaiter, new
 	moves.SetLimit(idleMoves)
 	for _, h := range s.rooms() {
 		row := c.row(h.room.ID)
-		if ctx.Err() != nil || tried[h] || row.Pending || row.Tentative || s.busy.isBusy(h.room.ID, h.epoch) || requests.hasSlowRequest(h, newest) {
+		if ctx.Err() != nil || tried[h] || row.Pending || row.Tentative || requests.hasSlowRequest(h, newest) {
+			continue
+		}
+		if s.busy.hasWorkFrom(h.room.ID, h.epoch, began) {
 			continue
 		}
 		q := MoveRequest{Key: h.room.Key, Epoch: h.epoch, To: s.successor(h), Cause: "drain", DiscardState: !c.HasStore()}

@@ -25,7 +25,7 @@ var jsMutants = []mutant{
 	{"JS: a key is committed with its effect", "sdk/js/backend/commit/stored.js", "hasNewKeys ? this.keyed.encode()", "hasNewKeys ? undefined", "keyed", "changes a room once"},
 	{"JS: no commit of an alarm before its pin", "sdk/js/backend/commit/commits.js", "await this.#room.reminder.pin()", "void this.#room.reminder.pin()", "alarm", "before its pin"},
 	{"JS: no rest after an unknown commit", "sdk/js/backend/commit/stored.js", "this.writer.opened && !this.abandoned", "this.writer.opened", "alarm", "unknown result"},
-	{"JS: a room with running work does not rest", "sdk/js/backend/room/room.js", "!this.expiry.isKept", "true", "conditions", "does not rest"},
+	{"JS: a room with running work does not rest", "sdk/js/backend/room/room.js", "!this.background.isPending", "true", "conditions", "does not rest"},
 	{"JS: an alarm waits for the wall clock", "sdk/js/backend/room/alarm.js", "this.dueAt(this.current) - Date.now()", "this.current ? 0 : Infinity", "alarm", "wall clock"},
 	{"JS: a paused deletion spares the next name", "sdk/js/backend/store/store.js", "this.#seal.name === recordName(1)", "true", "delete", "spares its successor"},
 	{"JS: a backend probes before it registers", "sdk/js/backend/tunnel/tunnel.js", "frame.code === TRY_LATER", "false", "leave", "no registration"},

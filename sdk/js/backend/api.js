@@ -114,12 +114,12 @@ export class Room {
   }
 
   /**
-   * Keeps an empty room loaded while `condition` returns true, for work that runs outside its handlers. A planned move or stop first waits for
-   * that work, within `finishWithin`. If the room has an alarm and leaves all the same, the next backend loads it without waiting for the alarm.
-   * @param {() => boolean} condition is checked after each handler, so end the work in `room.do`. An exception counts as false
+   * Keeps an empty room loaded until work outside its handlers has settled. A planned move or stop first waits for the work that is pending
+   * then, within `finishWithin`. If the room has an alarm and leaves all the same, the next backend loads it without waiting for the alarm.
+   * @param {PromiseLike<unknown>} work its rejection is ignored
    */
-  keepLoadedWhile(condition) {
-    this.#state.expiry.keepWhile(condition);
+  keepLoadedUntil(work) {
+    this.#state.background.add(work);
   }
 
   /**

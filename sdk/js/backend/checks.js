@@ -85,15 +85,3 @@ export function encodeReason(reason) {
   const bytes = Buffer.alloc(MAX_REASON);
   return bytes.subarray(0, bytes.write(String(reason)));
 }
-
-/**
- * Evaluates an application's condition, where an exception has no handler to fail.
- * @template {unknown[]} Args @param {((...args: Args) => unknown) | undefined} condition @param {Args} args
- */
-export function holds(condition, ...args) {
-  try {
-    return Boolean(condition?.(...args));
-  } catch {
-    return false;
-  }
-}

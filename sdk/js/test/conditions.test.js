@@ -1,4 +1,4 @@
-// The conditions with which an application skips commits and keeps a room loaded.
+// How an application skips commits and keeps a room loaded.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -82,38 +82,41 @@ test("skipCommitWhen: an exception counts as false", async (t) => {
 });
 
 /** Returns an empty room with a distant alarm, which would be released after a second. */
-async function keeping(t, condition) {
+async function keeping(t, work) {
   const world = new World(t), backend = world.backend({}, { releaseAfter: 1000 });
   await backend.request((room) => {
-    room.keepLoadedWhile(condition);
+    room.keepLoadedUntil(work);
     room.setAlarm(START + 900_000);
   });
   world.take();
   return { world, backend };
 }
 
-test("keepLoadedWhile: an empty room stays loaded until the condition is false, and then rests", async (t) => {
-  let isBusy = true;
-  const { world } = await keeping(t, () => isBusy);
+const forever = new Promise(() => {});
+
+test("keepLoadedUntil: an empty room stays loaded until the work has settled, and then rests", async (t) => {
+  let fail;
+  const { world } = await keeping(t, new Promise((_, reject) => fail = reject));
   await world.pass(300_000);
   assert.deepEqual(world.take(), []);
-  isBusy = false;
+  fail(new Error("down"));
   await world.pass(1000);
   assert.deepEqual(world.take(), ["rest 900000", "release"]);
 });
 
-test("keepLoadedWhile: the node learns when the work begins and ends, and again on a new tunnel", async (t) => {
-  let isBusy = false;
-  const { backend } = await keeping(t, () => isBusy);
-  for (const next of [true, true, false, true]) await backend.request(() => void (isBusy = next));
-  backend.router.rooms.get(2n).reminder.resume();
-  assert.deepEqual(backend.frames.filter(({ type, size }) => type === ALARM && size === BUSY).map(({ index }) => index), [1, 0, 1, 1]);
-});
-
-test("keepLoadedWhile: an exception counts as false", async (t) => {
-  const { world } = await keeping(t, bug);
+test("keepLoadedUntil: the node learns the age of the oldest work when that changes, and on a new tunnel", async (t) => {
+  t.mock.method(performance, "now", () => Date.now() - START);
+  const ends = [], begin = () => new Promise((resolve) => ends.push(resolve));
+  const { world, backend } = await keeping(t, begin()), room = backend.router.rooms.get(2n);
+  const ages = () => backend.frames.splice(0).filter(({ type, size }) => type === ALARM && size === BUSY).map(({ index }) => index);
+  assert.deepEqual([...new Set(ages())], [1]);
+  await world.pass(5000);
+  for (let i = 0; i < 2; i++) room.api.keepLoadedUntil(begin());
   await world.pass(2000);
-  assert.deepEqual(world.take(), ["rest 900000", "release"]);
+  room.reminder.resume();
+  for (const index of [2, 0, 1]) ends[index]();
+  await world.pass();
+  assert.deepEqual(ages(), [7001, 2001, 0]);
 });
 
 const DEPARTURES = {
@@ -122,16 +125,16 @@ const DEPARTURES = {
   "is on a backend that stops": (backend) => void backend.router.restEmptyRooms(),
 };
 for (const [way, depart] of Object.entries(DEPARTURES)) {
-  test(`keepLoadedWhile: a kept room that ${way} does not rest, so that its reminder stays due`, async (t) => {
-    const { world, backend } = await keeping(t, () => true);
+  test(`keepLoadedUntil: a kept room that ${way} does not rest, so that its reminder stays due`, async (t) => {
+    const { world, backend } = await keeping(t, forever);
     await depart(backend);
     await world.pass(1000);
     assert.deepEqual(world.take(), ["release"]);
   });
 }
 
-test("keepLoadedWhile: a deleted room leaves no reminder", async (t) => {
-  const { world, backend } = await keeping(t, () => true);
+test("keepLoadedUntil: a deleted room leaves no reminder", async (t) => {
+  const { world, backend } = await keeping(t, forever);
   await backend.request((room) => room.delete());
   assert.deepEqual(world.take(), ["delete", "rest none", "release"]);
 });

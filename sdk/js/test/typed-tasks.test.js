@@ -198,9 +198,8 @@ test("the results that a throwing done leaves in the room are limited in size an
   assert.match(ann.state.results[0].message, /limit of 1 MiB/);
 
   await game.do("desk", "", (room) => Array.from({ length: 20 }, () => room.job.start(1)));
-  const count = async (status) => (await game.tasks("desk")).filter((task) => task.status === status).length;
-  await until(async () => await count("blocked") === 16);
-  assert.deepEqual([await count("queued"), attempts.length], [4, 17]);
+  await game.awaitTasks();
+  assert.deepEqual([(await game.tasks("desk")).filter(({ error }) => error).length, attempts.length], [16, 17]);
   await game.crash(gameWith((size) => size).rooms);
   await game.awaitTasks();
   assert.equal(ann.state.results.length, 21);

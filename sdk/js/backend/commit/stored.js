@@ -1,4 +1,4 @@
-import { checkMessage, holds } from "../checks.js";
+import { checkMessage } from "../checks.js";
 import { KeyedRequests } from "../requests/keyed.js";
 import { Outbox } from "../posts/outbox.js";
 import { nameOf } from "../room/name.js";
@@ -182,7 +182,7 @@ export class StoredRoom {
    */
   recordMessage(session, data, seq) {
     if (seq && seq <= (this.#handled.get(session.key) ?? 0)) return false;
-    const needsCommit = !holds(this.#skipCommitWhen, session.api, data);
+    const needsCommit = !this.#skipsCommit(session, data);
     if (!seq) {
       if (needsCommit) this.changed();
       return true;
@@ -193,6 +193,15 @@ export class StoredRoom {
     const failed = this.hasFailed(session, seq);
     this.checkpointDue ||= failed; // otherwise further exceptions could push the message out of the list, and repeat forever
     return !failed;
+  }
+
+  /** An exception has no handler to fail, so it counts as false. @param {SessionState} session @param {Buffer} data */
+  #skipsCommit(session, data) {
+    try {
+      return Boolean(this.#skipCommitWhen?.(session.api, data));
+    } catch {
+      return false;
+    }
   }
 
   /** Reports whether a message has made its handler throw on an earlier backend. @param {{ key: string }} session @param {number} seq */

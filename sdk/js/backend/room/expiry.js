@@ -2,7 +2,7 @@ import { looksLikeName } from "./name.js";
 /** @import { RoomState } from "./room.js" */
 
 const IDLE_MS = 60_000;
-/** The time between the checks of an idle room that its alarm or its posts keep loaded. */
+/** The time between the checks of an idle room that its alarm, its posts or its background work keep loaded. */
 const ALARM_CHECK_MS = 1000;
 
 /**
@@ -147,6 +147,7 @@ export class Expiry {
 
       if (room.phase !== "active" || !room.empty) return;
       if (this.#use !== "nobody" && (!room.stored || left > 0)) this.#checkAfter(left);
+      else if (room.background.isPending) this.#checkAfter(ALARM_CHECK_MS);
       else if (room.reminder.missing || room.alarm.near && room.reminder.exists || room.posts.keepsRoom) this.#checkAfter(ALARM_CHECK_MS);
       else room.release();
     });

@@ -24,7 +24,6 @@ export class Reminder {
   #log;
   /** The time of the committed alarm, or 0. */
   #time = 0;
-  #isBusy = false;
   /** @type {NodeJS.Timeout | undefined} */
   #pinTimer;
   /** @type {NodeJS.Timeout | undefined} */
@@ -86,21 +85,20 @@ export class Reminder {
     if (kind !== PIN) return;
     this.#state = "pinned";
     clearTimeout(this.#pinTimer);
-    if (this.#isBusy) this.#send(BUSY, 1); // the node ignores a report for a room that it has yet to assign
+    if (this.#room.background.isPending) this.reportWork(); // the node ignores a report for a room that it has yet to assign
     this.#onAnswer();
   }
 
-  /** Tells the node when background work begins or ends, so that a planned move or stop waits for it. @param {boolean} isBusy */
-  reportBusy(isBusy) {
-    if (isBusy !== this.#isBusy) this.#send(BUSY, Number(isBusy));
-    this.#isBusy = isBusy;
+  /** Tells the node the age of the room's oldest background work, so that a planned move or stop waits for it. */
+  reportWork() {
+    this.#send(BUSY, this.#room.background.age);
   }
 
-  /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, the alarm's time and busy work. */
+  /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, the alarm's time and background work. */
   resume() {
     if (this.#state === "asked" || this.#state === "refused") this.#ask();
     if (this.#time) this.#report();
-    if (this.#isBusy) this.#send(BUSY, 1);
+    if (this.#room.background.isPending) this.reportWork();
   }
 
   /** Tells the node in an Alarm frame that the release which follows ends a deleted room, unless the node does not support alarms. */

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { FRAGMENT, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE } from "../codec.js";
 import { RoomAlarm } from "./alarm.js";
 import { Room } from "../api.js";
+import { BackgroundWork } from "./background.js";
 import { ROOM_STORE } from "../tunnel/bodies.js";
 import { CloseError, checkMessage, encodeReason } from "../checks.js";
 import { Committer } from "../commit/commits.js";
@@ -104,6 +105,8 @@ export class RoomState {
     this.requests = new RoomRequests(this, router);
     /** @type {Expiry} */
     this.expiry = new Expiry(this, router.limits.releaseAfter);
+    /** @type {BackgroundWork} */
+    this.background = new BackgroundWork(this);
     /** @type {RoomAlarm} */
     this.alarm = new RoomAlarm(this, router);
     /** @type {Reminder} */
@@ -177,7 +180,6 @@ export class RoomState {
       this.#router.fairShare.noteTask(this);
       await task();
       this.trace.end();
-      this.reminder.reportBusy(this.expiry.isKept);
       this.#heartbeatsInTask = 0;
       if (performance.now() < sliceEnd) continue;
       await nextTurn();
@@ -356,7 +358,7 @@ export class RoomState {
     this.requests.end(); // the node repeats each request that is still open at the release
     for (const session of this.sessions.byKey.values()) session.channels.forEach((channel) => channel.acknowledge());
     if (this.deletion && !this.stored?.abandoned) this.reminder.reportDeletion();
-    const mayRest = !this.#moving && (this.deletion || !this.expiry.isKept);
+    const mayRest = !this.#moving && (this.deletion || !this.background.isPending);
     if (this.stored?.settled && mayRest) this.reminder.rest(); // otherwise the reminder stays due, and loads the room again
     this.reminder.stop();
     this.posts.stop();

@@ -80,11 +80,11 @@ export declare class Room<RoomData = any, SessionData = any> {
      */
     skipCommitWhen(condition: (session: Session<SessionData>, data: Buffer) => boolean): void;
     /**
-     * Keeps an empty room loaded while `condition` returns true, for work that runs outside its handlers. A planned move or stop first waits for
-     * that work, within `finishWithin`. If the room has an alarm and leaves all the same, the next backend loads it without waiting for the alarm.
-     * @param {() => boolean} condition is checked after each handler, so end the work in `room.do`. An exception counts as false
+     * Keeps an empty room loaded until work outside its handlers has settled. A planned move or stop first waits for the work that is pending
+     * then, within `finishWithin`. If the room has an alarm and leaves all the same, the next backend loads it without waiting for the alarm.
+     * @param {PromiseLike<unknown>} work its rejection is ignored
      */
-    keepLoadedWhile(condition: () => boolean): void;
+    keepLoadedUntil(work: PromiseLike<unknown>): void;
     /**
      * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
      * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.

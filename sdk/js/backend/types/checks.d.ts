@@ -32,8 +32,3 @@ export type Data = string | ArrayBuffer | ArrayBufferView;
 export declare function checkMessage(data: Data, limit: number, name?: string): Buffer | Uint8Array;
 /** Truncates a close reason to the protocol's limit, at a character boundary. @param {string} reason */
 export declare function encodeReason(reason: string): Buffer;
-/**
- * Evaluates an application's condition, where an exception has no handler to fail.
- * @template {unknown[]} Args @param {((...args: Args) => unknown) | undefined} condition @param {Args} args
- */
-export declare function holds<Args extends unknown[]>(condition: ((...args: Args) => unknown) | undefined, ...args: Args): boolean;

@@ -12,7 +12,7 @@ import { Views } from "./views.js";
  * @typedef {object} Change
  * @property {Moment} moment the room after the step
  * @property {Emitted[]} [events]
- * @property {string[]} [kicked] the users who still get the events, although the step has taken them offline
+ * @property {string[]} [kicked] the users who still get the events that are addressed to them, although the step has taken them offline
  * @property {Session} [session] the receiver of `replies` and `sync`
  * @property {Reply[]} [replies]
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
@@ -208,7 +208,9 @@ const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alar
 
 /** @param {string} user @param {Change[]} changes @returns {Down} */
 function eventsFor(user, changes) {
-  const witnessed = changes.flatMap(({ moment, events = [], kicked }) => moment.online.includes(user) || kicked?.includes(user) ? events : []);
-  const events = witnessed.filter((event) => event.user === undefined || event.user === user).map(({ message }) => message);
+  const events = changes.flatMap(({ moment, events = [], kicked }) => {
+    const isOnline = moment.online.includes(user), getsOwn = isOnline || kicked?.includes(user);
+    return events.filter((event) => event.user === undefined ? isOnline : event.user === user && getsOwn).map(({ message }) => message);
+  });
   return events.length ? { events } : {};
 }

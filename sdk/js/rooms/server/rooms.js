@@ -16,9 +16,12 @@ export { task } from "./task.js";
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
 /** @typedef {import("./call.js").CallOptions} CallOptions */
+/** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
+/** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */
+/** @typedef {import("./task-runner.js").TaskInfo} TaskInfo */
 /** @typedef {import("./task.js").TaskFailure} TaskFailure */
 /** @typedef {import("./room.js").PostOptions} PostOptions */
 /** @typedef {import("./handlers.js").Rooms} Rooms */

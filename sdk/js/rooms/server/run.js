@@ -38,6 +38,9 @@ import { originalOf } from "./loans.js";
  * @property {(ended?: Run) => Run} runAfterEnd returns a run without effect, for code that has outlived its function
  */
 
+/** A use of the room that can never work, so that a retry is pointless. */
+export class MisuseError extends Error {}
+
 /** Matches the engines' errors for a write to a frozen object. */
 const FROZEN = /read.?only|not extensible|delete property|deleteProperty/;
 /** Completes the error of a function that exceeds its access. */
@@ -120,8 +123,6 @@ export class Run {
   hasReadCaller = false;
   /** Whether the function has read the state, the online users or the alarm. */
   hasReadRoom = false;
-  /** Whether the function has used the room in a way that can never work. */
-  hasMisused = false;
   isDeleting = false;
   /** The code of the last call of `refuse`. @type {string | undefined} */
   refusedWith;
@@ -166,7 +167,7 @@ export class Run {
 
   /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */
   get identity() {
-    if (this.#isTask) throw this.#misuse("a task has no user; pass this.user in the task's input");
+    if (this.#isTask) throw new MisuseError("a task has no user; pass this.user in the task's input");
     return this.caller;
   }
 
@@ -260,8 +261,7 @@ export class Run {
   explain(error) {
     if (!(error instanceof TypeError) || !FROZEN.test(error.message)) return error;
     if (this.access === "unsaved" || this.access === "work") {
-      this.hasMisused = true;
-      return new TypeError(`${error.message}; cannot change the state in ${PLACES[this.access]}`, { cause: error });
+      return new MisuseError(`${error.message}; cannot change the state in ${PLACES[this.access]}`, { cause: error });
     }
     const paths = this.#draft?.findFrozen().join(" or ");
     return paths ? new TypeError(`${error.message}; ${paths} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
@@ -302,12 +302,6 @@ export class Run {
 
   /** @param {string} action */
   #requireWrite(action) {
-    if (this.access !== "write") throw this.#misuse(`cannot ${action} in ${PLACES[this.access]}`);
-  }
-
-  /** @param {string} message */
-  #misuse(message) {
-    this.hasMisused = true;
-    return new Error(message);
+    if (this.access !== "write") throw new MisuseError(`cannot ${action} in ${PLACES[this.access]}`);
   }
 }

@@ -8,7 +8,7 @@ import { runWork } from "./work.js";
 /** @import { CheckedDefinition, SavedTask, TaskOutcome } from "./task.js" */
 /** @import { WorkEnd } from "./work.js" */
 
-/** @typedef {{ controller: AbortController, isWork: boolean }} Attempt */
+/** `close` lets the room unload or move. @typedef {{ controller: AbortController, isWork: boolean, close: () => void }} Attempt */
 
 /** How many tasks of one room may do their work concurrently. A stored outcome keeps its slot, which bounds the record's size. */
 const MAX_RUNNING = 16;
@@ -29,6 +29,11 @@ export class TaskRunner {
     this.#host = host;
   }
 
+  /** @param {SavedTask} task */
+  isRunning({ id }) {
+    return this.#attempts.has(id);
+  }
+
   get #tasks() {
     return this.#host.record.tasks;
   }
@@ -37,7 +42,6 @@ export class TaskRunner {
   resume() {
     const { room, record, alarm, isCopy } = this.#host, saved = this.#tasks;
     if (isCopy) return;
-    room.keepLoadedWhile(() => this.#tasks.some(({ at }) => at === undefined));
     room.signal.addEventListener("abort", () => this.#abortAllBut([]));
     if (!saved.length) return;
 
@@ -110,17 +114,18 @@ export class TaskRunner {
   /** @param {readonly SavedTask[]} tasks */
   #abortAllBut(tasks) {
     const kept = new Set(tasks.map(({ id }) => id));
-    for (const [id, { controller }] of this.#attempts) {
+    for (const [id, { controller, close }] of this.#attempts) {
       if (kept.has(id)) continue;
-      this.#attempts.delete(id);
+      close();
       controller.abort();
     }
   }
 
   /** @param {SavedTask} task @param {boolean} isWork */
   #open({ id }, isWork) {
-    const attempt = { controller: new AbortController(), isWork };
+    const attempt = { controller: new AbortController(), isWork, close() {} };
     this.#attempts.set(id, attempt);
+    this.#host.room.keepLoadedUntil(new Promise((resolve) => attempt.close = () => resolve(this.#attempts.delete(id))));
     return attempt;
   }
 
@@ -150,7 +155,7 @@ export class TaskRunner {
     void this.#host.room.do(() => {
       const task = this.#tasks.find((each) => each.id === id);
       if (!task || this.#attempts.get(id) !== attempt) return;
-      this.#attempts.delete(id);
+      attempt.close();
       if (!end) return this.#finish(task, task.outcome);
       return "error" in end ? this.#fail(task, end) : this.#finish(task, end);
     });

@@ -7,8 +7,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 const POLL_MS = 2;
 
 /** @param {SavedTask} task */
-const isDue = ({ at }) => at === undefined;
-/** @param {SavedTask} task */
 const isRetrying = ({ at, runs, blocked }) => at !== undefined && Boolean(runs) && !blocked;
 
 /** Drives the tasks of a test's rooms, whether those are loaded or not. */
@@ -32,7 +30,7 @@ export class TestTasks {
   async settle() {
     do {
       await this.#doAll(({ tasks }) => tasks.hurry(isRetrying));
-      await this.#awaitNone(isDue);
+      await this.#awaitNone(() => true);
     } while (this.#pending.some(isRetrying));
   }
 
@@ -44,12 +42,12 @@ export class TestTasks {
   /** Stops at each task's time, so that the tasks which it starts become due too. It does not wait for older work. @param {number} ms */
   async advance(ms) {
     await this.#doAll(() => {});
-    const older = new Set(this.#pending.filter(isDue).map(({ id }) => id));
+    const older = new Set(this.#running.map(({ id }) => id));
     let left = ms;
     do {
       const step = Math.max(Math.min(left, ...this.#pending.map(({ at = Infinity }) => at - Date.now())), 0);
       await this.#doAll(({ tasks }) => tasks.skip(step));
-      await this.#awaitNone((task) => isDue(task) && !older.has(task.id));
+      await this.#awaitNone((task) => !older.has(task.id));
       left -= step;
     } while (left > 0);
   }
@@ -58,11 +56,15 @@ export class TestTasks {
     return [...this.#hosts.values()].flatMap(({ record }) => record.tasks);
   }
 
-  /** Waits until no task matches, and that is committed. @param {(task: SavedTask) => boolean} matches */
+  get #running() {
+    return [...this.#hosts.values()].flatMap(({ record, tasks }) => record.tasks.filter((task) => tasks.isRunning(task)));
+  }
+
+  /** Waits until no running task matches, and that is committed. @param {(task: SavedTask) => boolean} matches */
   async #awaitNone(matches) {
     const deadline = performance.now() + this.#timeout, loaded = () => [...this.#hosts.values()].filter(({ room }) => !room.signal.aborted);
-    while (this.#pending.some(matches) || loaded().some(({ tasks }) => tasks.isFinishing)) {
-      if (performance.now() > deadline) throw new Error(`timed out waiting for the tasks ${this.#pending.filter(matches).map(({ name }) => name)}`);
+    while (this.#running.some(matches) || loaded().some(({ tasks }) => tasks.isFinishing)) {
+      if (performance.now() > deadline) throw new Error(`timed out waiting for the tasks ${this.#running.filter(matches).map(({ name }) => name)}`);
       await sleep(POLL_MS, undefined, { ref: false });
     }
     await Promise.all(loaded().map(({ room }) => room.committed()));

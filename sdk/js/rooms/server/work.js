@@ -2,7 +2,7 @@
 
 import { Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
-import { Run } from "./run.js";
+import { MisuseError, Run } from "./run.js";
 /** @import { Host } from "./host.js" */
 /** @import { Moment } from "./run.js" */
 /** @import { CheckedDefinition, SavedTask } from "./task.js" */
@@ -43,8 +43,9 @@ export async function runWork(host, moment, { id, name, input, runs = 1 }, signa
   signal.addEventListener("abort", () => run.enter(() => own.abort(signal.reason))); // the work's listeners may use the room
   try {
     return endOf(await run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal: own.signal })));
-  } catch (error) {
-    return { error: run.explain(error), isFinal: error instanceof Refusal || run.hasMisused };
+  } catch (thrown) {
+    const error = run.explain(thrown);
+    return { error, isFinal: error instanceof Refusal || error instanceof MisuseError };
   } finally {
     if (!signal.aborted) run.end(); // the callbacks of aborted work may still send events, which is not a mistake
   }

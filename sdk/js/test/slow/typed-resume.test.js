@@ -69,11 +69,13 @@ describe("in an empty room", { concurrency: 4 }, () => {
   }
 
   for (const [way, depart] of Object.entries(DEPARTURES).slice(1)) {
-    test(`a short task finishes on its backend before ${way}`, async (t) => {
-      const { fleet, first } = await begin(t, { delay: 600_000 }, node, { WORK_MS: 4000 }), second = await fleet.start();
+    test(`the running task of an endless chain finishes on its backend before ${way}`, async (t) => {
+      const { fleet, first } = await begin(t, { delay: 600_000 }, node, { WORK_MS: 4000, CHAINS: "1" }), second = await fleet.start();
       await fleet.connectServer().report("1").begin({ hangs: true });
       await depart(fleet, first, second);
-      assert.deepEqual((await fleet.stored(ROOM)).state.results, [`attempt 1 on ${first.name}`]);
+      const { results } = (await fleet.stored(ROOM)).state, finished = results.filter((result) => result.endsWith(first.name));
+      assert.equal(results[0], `attempt 1 on ${first.name}`);
+      assert.ok(finished.length < 10, "the tasks that began later have kept the room for the whole stop time");
     });
   }
 

@@ -27,7 +27,10 @@ class Report extends Room {
       if (process.env.BROKEN) throw new Error("a bug");
       return `attempt ${attempt} on ${process.env.BACKEND_NAME}`;
     },
-    done: (result) => void this.state.results.push(result),
+    done: (result, hangs) => {
+      this.state.results.push(result);
+      if (hangs && process.env.CHAINS) this.write.start(true);
+    },
   });
 }
 

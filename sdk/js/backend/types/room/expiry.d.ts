@@ -9,10 +9,6 @@ export declare class Expiry {
     constructor(room: RoomState, releaseAfter?: number);
     /** Whether the backend has a store, but the room is not in it and has accepted no caller yet. Its first commit waits until it has. */
     get isNew(): boolean;
-    /** Whether `room.keepLoadedWhile` applies. */
-    get isKept(): boolean;
-    /** @param {() => boolean} condition */
-    keepWhile(condition: () => boolean): void;
     /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
     get unproven(): boolean;
     /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */

@@ -39,9 +39,9 @@ export declare class Reminder {
      * @param {Required<Frame>} frame
      */
     receive({ size: kind, payload }: Required<Frame>): void;
-    /** Tells the node when background work begins or ends, so that a planned move or stop waits for it. @param {boolean} isBusy */
-    reportBusy(isBusy: boolean): void;
-    /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, the alarm's time and busy work. */
+    /** Tells the node the age of the room's oldest background work, so that a planned move or stop waits for it. */
+    reportWork(): void;
+    /** Repeats on a new tunnel what the old one may have lost: an unconfirmed request to pin the reminder, the alarm's time and background work. */
     resume(): void;
     /** Tells the node in an Alarm frame that the release which follows ends a deleted room, unless the node does not support alarms. */
     reportDeletion(): void;

@@ -1,5 +1,6 @@
 import { RoomAlarm } from "./alarm.js";
 import { Room } from "../api.js";
+import { BackgroundWork } from "./background.js";
 import { Committer } from "../commit/commits.js";
 import { Confirmations } from "../commit/confirmations.js";
 import { Deletion } from "./deletion.js";
@@ -57,6 +58,8 @@ export declare class RoomState {
     requests: RoomRequests;
     /** @type {Expiry} */
     expiry: Expiry;
+    /** @type {BackgroundWork} */
+    background: BackgroundWork;
     /** @type {RoomAlarm} */
     alarm: RoomAlarm;
     /** @type {Reminder} */

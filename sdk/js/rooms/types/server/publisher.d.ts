@@ -9,7 +9,7 @@ export type Change = {
     moment: Moment;
     events?: Emitted[];
     /**
-     * the users who still get the events, although the step has taken them offline
+     * the users who still get the events that are addressed to them, although the step has taken them offline
      */
     kicked?: string[];
     /**

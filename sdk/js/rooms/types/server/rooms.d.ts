@@ -10,9 +10,12 @@ export type Definition = import("../shared/types.js").Definition;
 export type FailedPost = import("../shared/types.js").FailedPost;
 export type RoomEvent<Data> = import("./room.js").RoomEvent<Data>;
 export type CallOptions = import("./call.js").CallOptions;
+export type RateLimit = import("./call.js").RateLimit;
 export type CallerInfo = import("./caller.js").CallerInfo;
 export type Task<Input> = import("./task.js").Task<Input>;
 export type TaskContext = import("./task.js").TaskContext;
+export type TaskDefinition<Input, Result> = import("./task.js").TaskDefinition<Input, Result>;
+export type TaskInfo = import("./task-runner.js").TaskInfo;
 export type TaskFailure = import("./task.js").TaskFailure;
 export type PostOptions = import("./room.js").PostOptions;
 export type Rooms = import("./handlers.js").Rooms;
@@ -22,9 +25,12 @@ export type ErrorContext = import("./reporter.js").ErrorContext;
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
 /** @typedef {import("./call.js").CallOptions} CallOptions */
+/** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
+/** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */
+/** @typedef {import("./task-runner.js").TaskInfo} TaskInfo */
 /** @typedef {import("./task.js").TaskFailure} TaskFailure */
 /** @typedef {import("./room.js").PostOptions} PostOptions */
 /** @typedef {import("./handlers.js").Rooms} Rooms */

@@ -54,6 +54,40 @@ export type Surroundings = {
      */
     runAfterEnd: (ended?: Run) => Run;
 };
+/** @import { Session } from "@trunkline/backend" */
+/** @import { EventMessage } from "../shared/protocol.js" */
+/** @import { RoomClass } from "../shared/types.js" */
+/** @import { Phase } from "./record.js" */
+/** @import { SavedTask } from "./task.js" */
+/**
+ * An immutable snapshot of a room between two functions.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Moment
+ */
+/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
+/** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
+/**
+ * @typedef {object} Invocation
+ * @property {string} name the function's name
+ * @property {Caller} [caller]
+ * @property {Access} [access]
+ * @property {boolean} [isTask] whether the function is one of a task's handlers
+ * @property {number} [depth] the length of the chain of asks that led to the function
+ */
+/** @typedef {{ message: EventMessage, user?: string }} Emitted */
+/**
+ * What a function can reach besides the room's Moment: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
+ * @typedef {object} Surroundings
+ * @property {boolean} isCopy whether the room is a copy in a dry run
+ * @property {(Class: RoomClass, id: string) => string} nameOf
+ * @property {(member: object) => string} nameOfMember
+ * @property {() => Session[]} sessions
+ * @property {(target: string, question: string, run: Run) => Promise<unknown>} ask
+ * @property {(name: string, topic: string, text: string) => void} warn
+ * @property {(ended?: Run) => Run} runAfterEnd returns a run without effect, for code that has outlived its function
+ */
+/** A use of the room that can never work, so that a retry is pointless. */
+export declare class MisuseError extends Error {
+}
 /** Completes the error of a function that exceeds its access. */
 export declare const PLACES: {
     read: string;
@@ -101,8 +135,6 @@ export declare class Run {
     hasReadCaller: boolean;
     /** Whether the function has read the state, the online users or the alarm. */
     hasReadRoom: boolean;
-    /** Whether the function has used the room in a way that can never work. */
-    hasMisused: boolean;
     isDeleting: boolean;
     /** The code of the last call of `refuse`. @type {string | undefined} */
     refusedWith: string | undefined;

@@ -3,6 +3,7 @@ import type { SavedTask } from "./task.js";
 export type Attempt = {
     controller: AbortController;
     isWork: boolean;
+    close: () => void;
 };
 /**
  * Runs a loaded room's tasks. A task leaves the record in the commit that has the changes of its `done` or `failed`, so those apply exactly
@@ -14,6 +15,8 @@ export declare class TaskRunner {
     isFinishing: boolean;
     /** @param {Host} host */
     constructor(host: Host);
+    /** @param {SavedTask} task */
+    isRunning({ id }: SavedTask): boolean;
     /** Continues the saved tasks. Call it during the load. */
     resume(): void;
     /** Starts the delayed tasks whose time has come. */
