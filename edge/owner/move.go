@@ -250,7 +250,8 @@ func (mv *mover) checkAfterWait(ctx context.Context, q MoveRequest, wait request
 }
 
 // finishRequests waits for a room's background work, pauses its new requests and waits for its open ones, all within the backend's stop
-// time and while its sessions go on. The returned function ends the pause. If another move, such as a failover, begins meanwhile, finishRequests waits for its end too.
+// time and while its sessions go on. The returned function ends the pause. If another move, such as a failover, begins meanwhile,
+// finishRequests waits for its end too.
 func (mv *mover) finishRequests(ctx context.Context, source *Tunnel, q MoveRequest) (resume func()) {
 	h, stop := source.backend.hostedRoom(q.ID), source.stopper.stopTime()
 	wasMoving := h != nil && h.isMoving()

@@ -88,8 +88,8 @@ func (s *stopper) PrepareStop(done func()) {
 	})
 }
 
-// awaitStop waits until a stopping backend's background work and requests have finished or their time is up, and moves its idle rooms to other backends
-// meanwhile. It then waits up to tailWait for the ends of responses to leave for other nodes.
+// awaitStop waits until a stopping backend's background work and requests have finished or their time is up, and moves its idle rooms to
+// other backends meanwhile. It then waits up to tailWait for the ends of responses to leave for other nodes.
 func (s *stopper) awaitStop(ctx context.Context, requests requestWaiter) {
 	stop := s.stopTime()
 	waiting, finished := context.WithCancel(ctx)

@@ -105,14 +105,13 @@ test("keepLoadedUntil: an empty room stays loaded until the work has settled, an
 });
 
 test("keepLoadedUntil: the node learns the age of the oldest work when that changes, and on a new tunnel", async (t) => {
-  t.mock.method(performance, "now", () => Date.now() - START);
   const ends = [], begin = () => new Promise((resolve) => ends.push(resolve));
   const { world, backend } = await keeping(t, begin()), room = backend.router.rooms.get(2n);
   const ages = () => backend.frames.splice(0).filter(({ type, size }) => type === ALARM && size === BUSY).map(({ index }) => index);
   assert.deepEqual([...new Set(ages())], [1]);
-  await world.pass(5000);
+  world.monotonic = () => 6000;
   for (let i = 0; i < 2; i++) room.api.keepLoadedUntil(begin());
-  await world.pass(2000);
+  world.monotonic = () => 8000;
   room.reminder.resume();
   for (const index of [2, 0, 1]) ends[index]();
   await world.pass();
