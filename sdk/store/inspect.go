@@ -232,7 +232,7 @@ func readNewest(ctx context.Context, bucket Bucket, folder string) (room storedR
 // readRoomAt returns the room as of the record with the given number. If that record holds no state, it reads the earlier state to which
 // the record points, if any. It returns errRaced if a writer has deleted one of these records since the listing.
 func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing, number uint64) (storedRoom, error) {
-	r, file, err := readRecordFile(ctx, bucket, folder, number)
+	r, file, err := readExpanded(ctx, bucket, folder, number, number)
 	if err == nil && number == files.newest() {
 		err = checkState(ctx, bucket, folder, files, &r)
 	}
@@ -251,7 +251,7 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing
 
 	if r.kind == kindSeal {
 		room.number = r.base
-		r, room.file, err = readRecordFile(ctx, bucket, folder, r.base)
+		r, room.file, err = readExpanded(ctx, bucket, folder, r.base, number)
 		if err != nil {
 			return storedRoom{}, err
 		} else if r.kind != kindState {

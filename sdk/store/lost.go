@@ -73,6 +73,21 @@ func checkState(ctx context.Context, bucket Bucket, folder string, files listing
 	} else if again.newest() != files.newest() || !again.lacksState(newest) {
 		return errRaced
 	}
+	return lostError(folder)
+}
+
+// explainMissingBase returns errRaced if a later record explains why a delta's base is missing, and otherwise ErrStateLost.
+func explainMissingBase(ctx context.Context, bucket Bucket, folder string, newest uint64) error {
+	files, err := listFiles(ctx, bucket, folder)
+	if err != nil {
+		return err
+	} else if files.newest() != newest {
+		return errRaced
+	}
+	return lostError(folder)
+}
+
+func lostError(folder string) error {
 	return fmt.Errorf("%w, as after copying the files of a store in use; restore the folder %s from another backup, "+
 		"or accept the loss with 'trunkline store discard %s --store STORE'", ErrStateLost, folder, strings.TrimPrefix(folder, folderPrefix))
 }

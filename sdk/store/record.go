@@ -49,6 +49,7 @@ type Message struct {
 const (
 	magic         = "TRS1"
 	magicSections = "TRS2"
+	magicDelta    = "TRS3"
 	kindSeal      = 1
 	kindState     = 2
 	// headerSize is the size of a record's header: the magic, the record's kind, the epoch, and the number of the previous state record.
@@ -62,7 +63,8 @@ type record struct {
 	kind  byte
 	epoch wire.Epoch
 	base  uint64 // number of the newest state before this record, or 0
-	state State
+	state State  // empty in a delta that has not been expanded
+	delta delta
 }
 
 var (
@@ -139,12 +141,20 @@ func decodeRecord(data []byte) (r record, err error) {
 		return record{}, errDamaged
 	}
 	version := string(data[:len(magic)])
-	if version != magic && version != magicSections {
+	if version != magic && version != magicSections && version != magicDelta {
 		return record{}, errNewer
 	}
 
 	in := unpack.Reader{Rest: data[len(magic):end:end]}
 	r = record{kind: in.U8(), epoch: wire.Epoch(in.U64()), base: in.U64()}
+	if version == magicDelta {
+		r.delta = delta{base: in.U64(), checksum: in.Take(sha256.Size), steps: in.Rest}
+		if in.Failed || r.kind != kindState || r.delta.base == 0 {
+			return record{}, errDamaged
+		}
+		return r, nil
+	}
+
 	for _, list := range []*[]Message{&r.state.Handled, &r.state.Failed} {
 		for count := in.U32(); count > 0 && !in.Failed; count-- {
 			*list = append(*list, Message{Client: wire.ClientID(in.Fixed(16)), Seq: in.U64(), User: string(in.Field16())})

@@ -14,8 +14,7 @@ import (
 // This file reads the files of a room's last commit, and freezes a room so that no backend can write it, both for 'trunkline store copy'.
 // docs/internals/design/store-copy.md has its rules.
 
-// Snapshot has the files from which another store can continue a room, byte for byte. It also has the name of their folder, the epoch and
-// number of their record, and whether the room has content.
+// Snapshot has the files from which another store can continue a room. An incremental commit is expanded into a full record.
 type Snapshot struct {
 	Folder string
 	// Files has the file with the room's name, if any, and then one record.

@@ -62,6 +62,8 @@ type Writer struct {
 	next     uint64 // number of the next record
 	current  uint64 // number of the newest state, or 0
 	previous uint64 // number of the state before current, or 0
+	base     uint64 // number of the base of the state that Open loaded, or 0
+	based    uint64 // number of that state
 	pending  []byte // the record that a failed Create may have written as next
 	nameFile string // the file with the room's name, or empty
 	name     string // its content, or empty
@@ -108,7 +110,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	last, nameFile := files.newest(), files.nameFile
 	var loaded record
 	if len(files.numbers) > 0 {
-		loaded, err = readRecord(ctx, w.bucket, w.folder, last)
+		loaded, _, err = readExpanded(ctx, w.bucket, w.folder, last, last)
 		if err != nil {
 			return State{}, err
 		}
@@ -136,7 +138,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	if w.current == 0 {
 		loaded = record{state: w.inherited.with(nil)}
 	} else if w.current != last { // the newest record cannot have been replaced, because no other has followed it
-		loaded, err = readRecord(ctx, w.bucket, w.folder, w.current)
+		loaded, _, err = readExpanded(ctx, w.bucket, w.folder, w.current, last+1)
 		if err != nil {
 			return State{}, err
 		} else if loaded.kind != kindState { // a paused opener has reused the number of the deleted state
@@ -144,10 +146,10 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		}
 	}
 
-	// Delete all older records but the current state, oldest first. The record with which an earlier writer opened the room must be gone
-	// before the record that blocks that writer's next commit.
+	// A writer's own seal must be gone before the seal that has taken its next number, so the order matters.
+	w.base, w.based = loaded.delta.base, w.current
 	for _, number := range older {
-		if number == w.current {
+		if number == w.current || number == w.base {
 			continue
 		}
 		if err := w.bucket.Delete(ctx, w.folder, recordName(number)); err != nil {
@@ -243,6 +245,11 @@ func (w *Writer) createPending(ctx context.Context) error {
 			return err
 		}
 	}
+	if w.base > 0 && w.previous == w.based { // this writer's own states are all full
+		if err := w.bucket.Delete(ctx, w.folder, recordName(w.base)); err != nil {
+			return err
+		}
+	}
 
 	seal, err := CreateAndPeek(ctx, w.bucket, w.folder, recordName(w.next), w.pending, w.sealName)
 	if errors.Is(err, fs.ErrExist) {
@@ -284,12 +291,17 @@ func readRecordFile(ctx context.Context, bucket Bucket, folder string, number ui
 		return record{}, nil, err
 	}
 	r, err := decodeRecord(data)
-	if errors.Is(err, errNewer) {
-		return record{}, nil, fmt.Errorf("a newer SDK has written record %d of the folder %s; upgrade this backend's SDK", number, folder)
-	} else if err != nil {
-		return record{}, nil, fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, folder)
+	if err != nil {
+		return record{}, nil, explainUndecodable(err, folder, number)
 	}
 	return r, data, nil
+}
+
+func explainUndecodable(err error, folder string, number uint64) error {
+	if errors.Is(err, errNewer) {
+		return fmt.Errorf("a newer SDK has written record %d of the folder %s; upgrade this backend's SDK", number, folder)
+	}
+	return fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, folder)
 }
 
 func recordNumber(name string) (number uint64, ok bool) {

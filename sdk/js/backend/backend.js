@@ -40,6 +40,7 @@ export { fetchRoom } from "./requests/fetch.js";
 export { listRooms, readRoom } from "./store/inspect.js";
 export { postgresBucket } from "./store/postgres.js";
 export { openPostgresPool } from "./store/postgres-pool.js";
+export { Rope } from "./store/rope.js";
 export { s3Bucket } from "./store/s3.js";
 export { FencedError, openStore } from "./store/store.js";
 export { issueToken } from "./token.js";
@@ -127,8 +128,8 @@ export { issueToken } from "./token.js";
  *   exception it runs again for a day, unless the sender has `postFailed`
  * @property {(room: Room<R, S>, failure: PostFailure) => unknown} [postFailed] runs once for each post of this room that is given up. If it throws,
  *   it runs again for a day
- * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
- *   move on command, and must store the content itself. If it throws, the room does not move
+ * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`: a string, bytes or a `Rope`. Without `store`, it runs
+ *   only before a move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
  *   `room.every` has thrown. For `create`, `load` and `save`, its result has no effect. It is not called for `release` or a response's body
  * @property {(room: Room<R, S>) => unknown} [release] frees the room's resources. Another backend may already have the room

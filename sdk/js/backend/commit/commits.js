@@ -9,7 +9,7 @@ import { nthPause } from "../pacing/backoff.js";
 /** @import { Router } from "../router.js" */
 /** @import { SessionState } from "../sessions/session.js" */
 /** @import { Cause } from "../room/stalls.js" */
-/** @import { State } from "../store/store.js" */
+/** @import { NewState as State } from "../store/store.js" */
 /** @import { Commit, StoredRoom } from "./stored.js" */
 
 /** How many commits in a row a healthy bucket may reject before the room asks for another backend, unless others share the fault. */

@@ -3,7 +3,7 @@ import { Cleaner } from "./cleaner.js";
 import { OpeningBucket } from "./opening.js";
 import { FencedError, assumeChecked, folderName, isStored, openStore } from "../store/store.js";
 /** @import { StoreMonitor } from "./monitor.js" */
-/** @import { Remains, State, Writer } from "../store/store.js" */
+/** @import { NewState, Remains, State, Writer } from "../store/store.js" */
 
 /**
  * A load tries to open the room at least MIN_OPEN_ATTEMPTS times. By then, the store's health checks have shown whether the fault is
@@ -85,7 +85,7 @@ export class RoomWriter {
     }
   }
 
-  /** @param {State} state */
+  /** @param {NewState} state */
   commit(state) {
     return this.#write((writer) => writer.commit(state));
   }

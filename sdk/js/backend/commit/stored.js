@@ -4,6 +4,7 @@ import { Outbox } from "../posts/outbox.js";
 import { nameOf } from "../room/name.js";
 import { RoomWriter } from "./room-writer.js";
 import { SenderList } from "../posts/senders.js";
+import { Rope, sameBytes } from "../store/rope.js";
 import { CAUSES } from "../room/stalls.js";
 import { FencedError } from "../store/store.js";
 /** @import { Session } from "../api.js" */
@@ -15,7 +16,7 @@ import { FencedError } from "../store/store.js";
 /** @import { RoomState } from "../room/room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { SessionState } from "../sessions/session.js" */
-/** @import { State } from "../store/store.js" */
+/** @import { NewState as State } from "../store/store.js" */
 
 /**
  * A copy of a stored room between two handlers. If a later handler throws, the room goes back to here.
@@ -32,8 +33,8 @@ const MAX_EPOCH_GAP = 1n << 16n;
 
 /** @param {Alarm} [a] @param {Alarm} [b] */
 export const sameAlarm = (a, b) => a?.time === b?.time && a?.retries === b?.retries;
-/** @param {Uint8Array} [a] @param {Uint8Array} [b] */
-const sameContent = (a, b) => Boolean(a && b && !Buffer.compare(a, b));
+/** @param {State["content"]} a @param {State["content"]} b */
+const sameContent = (a, b) => Boolean(a && b && sameBytes(a, b));
 /** @param {State} a @param {State} b */
 function sameRoom(a, b) {
   const sameIdentity = (a.name ?? "") === (b.name ?? "") && (a.kind ?? "") === (b.kind ?? "");
@@ -291,12 +292,13 @@ export class StoredRoom {
     this.#room.posts.advance();
   }
 
-  /** Returns a copy of the result of the handler `save`. */
+  /** Returns the result of the `save` handler, in a form that the room cannot change. */
   async #content() {
     const room = this.#room;
     if (room.trace.on) await room.trace.begin("save");
     try {
-      const saved = /** @type {Data} */ (await room.failures.call("save", () => this.#room.handlers.save?.(room.api)));
+      const saved = /** @type {Data | Rope} */ (await room.failures.call("save", () => this.#room.handlers.save?.(room.api)));
+      if (saved instanceof Rope) return room.unsavable.checkContent(saved);
       return room.unsavable.checkContent(Buffer.from(typeof saved === "string" ? saved : checkMessage(saved, Infinity, "the result of save")));
     } catch (error) {
       room.unsavable.saveFailed();

@@ -97,7 +97,7 @@ export class UnsavableSearch {
   /**
    * Throws if the result of `save` is too large for a store. Otherwise it clears the suspected input and the last failure, and returns that
    * result.
-   * @param {Buffer} content
+   * @template {{ length: number }} Content @param {Content} content
    */
   checkContent(content) {
     if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);

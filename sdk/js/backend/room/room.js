@@ -55,7 +55,7 @@ export class RoomState {
   acceptedAt = 0;
   /** Whether the store had the room when this backend loaded it. */
   wasStored = false;
-  /** The room before the running task, if that is a keyed request or the room is new. @type {import("../store/store.js").State | undefined} */
+  /** The room before the running task, if that is a keyed request or the room is new. @type {import("../store/store.js").NewState | undefined} */
   before;
   /** Whether the room has left, and its last handler has returned. */
   finished = false;

@@ -2,7 +2,7 @@ import { hash } from "../requests/keyed.js";
 /** @import { RoomState } from "../room/room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { SessionState } from "./session.js" */
-/** @import { State } from "../store/store.js" */
+/** @import { NewState } from "../store/store.js" */
 
 /**
  * Returns a player's ID, which is a hash of the session's user, because a user may return with another client. Without a user, it is a
@@ -36,7 +36,7 @@ export class Rejoins {
   /**
    * Sets the players to wait for to those that the room's last commit lists as connected. A room without a commit has none, and a commit
    * without that list leaves them unknown.
-   * @param {State} state
+   * @param {NewState} state
    */
   expect({ content, connected }) {
     if (this.#room.handlers.rejoined && (connected || !content)) this.#missing = new Set(connected);

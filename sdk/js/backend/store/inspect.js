@@ -3,7 +3,7 @@
 import { checkText } from "../checks.js";
 import { checkState } from "./lost.js";
 import { SEAL, STATE } from "./record.js";
-import { ID_FOLDER, ID_NAME, MAX_NAME, TOMBSTONE, folderName, newestNameFile, readName, readRecord, recordNumbers } from "./store.js";
+import { ID_FOLDER, ID_NAME, MAX_NAME, TOMBSTONE, folderName, newestNameFile, readExpanded, readName, recordNumbers } from "./store.js";
 /** @import { Alarm } from "./record.js" */
 /** @import { Bucket, ReadOnlyBucket, State } from "./store.js" */
 
@@ -114,7 +114,7 @@ async function readNewest(bucket, id) {
  * @param {ReadOnlyBucket} bucket @param {string} id @param {string[]} files @param {number} number @returns {Promise<RoomSnapshot | undefined>}
  */
 async function readRoomAt(bucket, id, files, number) {
-  const newest = await readRecord(bucket, folderName(id), number);
+  const newest = await readExpanded(bucket, folderName(id), number);
   if (!newest) return undefined;
   if (number === recordNumbers(files).at(-1) && !await checkState(bucket, folderName(id), files, newest)) return undefined;
   const { kind, epoch, base } = newest;
@@ -124,7 +124,7 @@ async function readRoomAt(bucket, id, files, number) {
     return { id, epoch, deleted: String(content) === TOMBSTONE, ...identity, ...countPosts(newest.state) };
   }
 
-  const record = kind === SEAL ? await readRecord(bucket, folderName(id), base) : newest;
+  const record = kind === SEAL ? await readExpanded(bucket, folderName(id), base, number) : newest;
   if (record?.kind !== STATE) return undefined;
   const { content, alarm, kind: roomKind } = record.state;
   return { id, epoch, content, ...alarm && { alarm }, ...roomKind && { kind: roomKind }, ...countPosts(record.state), deleted: false };

@@ -28,6 +28,18 @@ export async function checkState(bucket, folder, files, newest) {
   if (!lacksState(files, newest)) return true;
   const again = await bucket.list(folder);
   if (newestNumber(again) !== newestNumber(files) || !lacksState(again, newest)) return false;
-  throw new Error(`open ${folder}: a record is missing, so the room's state is lost, as after copying the files of a store in use; ` +
-    `restore the folder ${folder} from another backup, or accept the loss with 'trunkline store discard ${folder.slice("room-".length)} --store STORE'`);
+  throw lostError(folder);
 }
+
+/**
+ * Call it when a delta's base is missing. It throws unless a later record explains that, and the caller then starts over.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} newest the highest record number that the caller knows
+ */
+export async function checkBase(bucket, folder, newest) {
+  if (newestNumber(await bucket.list(folder)) === newest) throw lostError(folder);
+  return undefined;
+}
+
+/** @param {string} folder */
+const lostError = (folder) => new Error(`open ${folder}: a record is missing, so the room's state is lost, as after copying the files of a store in use; ` +
+  `restore the folder ${folder} from another backup, or accept the loss with 'trunkline store discard ${folder.slice("room-".length)} --store STORE'`);

@@ -3,9 +3,18 @@
 import { createHash } from "node:crypto";
 import { decodeOutbox, decodeSenders, encodeOutbox, encodeSenders } from "../posts/posts.js";
 import { cutPostRegions, encodePostRegions } from "./post-regions.js";
-/** @import { Message, State } from "./store.js" */
+/** @import { Message, NewState, State } from "./store.js" */
 
 /** @typedef {{ time: number, retries: number }} Alarm a time in Unix milliseconds, and the number of failed runs of its handler */
+/** @typedef {{ base: number, checksum: Buffer, steps: Buffer }} Delta the number and checksum of a full state, and the encoded steps from it */
+/**
+ * @typedef {object} StoredRecord
+ * @property {number} kind
+ * @property {bigint} epoch
+ * @property {number} base the number of the newest state before this record, or 0
+ * @property {State & { content?: Buffer }} state is empty in a delta that has not been expanded
+ * @property {Delta} [delta]
+ */
 
 export const MAX_RECORD = 64 << 20;
 /** The latest time of an alarm, in Unix milliseconds: the end of the year 9999. */
@@ -17,7 +26,9 @@ export const SEAL = 1, STATE = 2;
 const MAGIC = "TRS1";
 /** The magic bytes that mark a record as one with sections. */
 const MAGIC_SECTIONS = "TRS2";
-const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
+export const MAGIC_DELTA = "TRS3";
+export const HEADER_SIZE = 21, CHECKSUM_SIZE = 32;
+const MESSAGE_SIZE = 26, CLIENT_DIGITS = 32, ALARM_SIZE = 9;
 /**
  * The fake client ID that marks the list of connected players in a record, and the most players for which that list is stored at all. The
  * list is an extra entry among the failed messages, and this ID matches no message. An SDK of version 0.3.0 copies that entry into its own
@@ -92,7 +103,7 @@ const SECTIONS = [
   { field: "senders", encode: encodeSenders, decode: decodeSenders },
 ];
 
-/** Encodes each section of a state that is not empty as two buffers: its tag and length, and then its bytes. @param {State} state */
+/** Encodes each section of a state that is not empty as two buffers: its tag and length, and then its bytes. @param {NewState} state */
 function encodeSections(state) {
   return SECTIONS.flatMap(({ field, encode }, i) => {
     const bytes = state[field] ? encode(state[field]) : undefined;
@@ -130,48 +141,83 @@ function decodeSections(body, offset, folder) {
   return { sections, end };
 }
 
-/** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
-export function encodeRecord(kind, epoch, base, state) {
-  const { content = Buffer.alloc(0), handled = [], failed = [], connected } = state, sections = encodeSections(state);
-  const header = Buffer.alloc(HEADER_SIZE, sections.length ? MAGIC_SECTIONS : MAGIC);
-  /** @type {Buffer[]} */
-  const parts = [header];
-  header[4] = kind;
-  header.writeBigUInt64BE(epoch, 5);
-  header.writeBigUInt64BE(BigInt(base), 13);
-
-  // The regions come first, because an older SDK drops the first entries when the list of failed messages is full.
-  for (const list of [handled, [...encodePostRegions(state.outbox), ...failed, ...encodeConnected(connected, epoch)]]) {
-    const count = Buffer.alloc(4);
-    count.writeUInt32BE(list.length);
-    parts.push(count);
-    for (const { client, seq } of list) {
-      const fixed = Buffer.alloc(MESSAGE_SIZE), user = Buffer.from(client.slice(32));
-      fixed.write(client.slice(0, 32), "hex");
-      fixed.writeBigUInt64BE(BigInt(seq), 16);
-      fixed.writeUInt16BE(user.length, 24);
-      parts.push(fixed, user);
-    }
+/** @param {Message[]} list */
+function encodeList(list) {
+  const bytes = Buffer.allocUnsafe(list.reduce((size, { client }) => size + MESSAGE_SIZE + Buffer.byteLength(client.slice(CLIENT_DIGITS)), 4)).fill(0);
+  let at = bytes.writeUInt32BE(list.length);
+  for (const { client, seq } of list) {
+    bytes.write(client.slice(0, CLIENT_DIGITS), at, "hex");
+    writeNumber(bytes, seq, at + 16);
+    const userSize = bytes.write(client.slice(CLIENT_DIGITS), at + MESSAGE_SIZE);
+    at = bytes.writeUInt16BE(userSize, at + 24) + userSize;
   }
+  return bytes;
+}
 
-  if (sections.length) parts.push(Buffer.of(sections.length / 2), ...sections);
+/** Writes a u64 without allocating a BigInt. @param {Buffer} bytes @param {number} number @param {number} at */
+export function writeNumber(bytes, number, at) {
+  return bytes.writeUInt32BE(number >>> 0, bytes.writeUInt32BE(Math.floor(number / 2 ** 32), at));
+}
 
-  const size = parts.reduce((sum, part) => sum + part.length, content.length + CHECKSUM_SIZE);
-  if (size > MAX_RECORD) throw new RangeError(`a record of ${size} bytes exceeds the limit of 64 MiB: save less content`);
-  const record = Buffer.concat([...parts, content], size);
-  record.set(checksum(record.subarray(0, -CHECKSUM_SIZE)), size - CHECKSUM_SIZE);
-  return record;
+/** @param {string} magic @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record */
+export function encodeHeader(magic, kind, epoch, base) {
+  const header = Buffer.allocUnsafe(HEADER_SIZE);
+  header.write(magic, "latin1");
+  header[4] = kind;
+  writeNumber(header, base, header.writeBigUInt64BE(epoch, 5));
+  return header;
 }
 
 /**
- * Decodes a record into its kind, epoch, base and state, or returns undefined if it is damaged. It throws for a record of a newer format,
- * whose unknown parts the next commit would lose.
- * @param {Buffer} data @param {string} folder
+ * Encodes the part of a record that precedes its content. It throws if the whole record would be too large.
+ * @param {number} kind @param {bigint} epoch @param {number} base @param {NewState} state
+ */
+export function encodeHead(kind, epoch, base, state) {
+  const { content, handled = [], failed = [], connected } = state, sections = encodeSections(state);
+  const head = Buffer.concat([
+    encodeHeader(sections.length ? MAGIC_SECTIONS : MAGIC, kind, epoch, base),
+    encodeList(handled),
+    // The regions come first, because an older SDK drops the first entries when the list of failed messages is full.
+    encodeList([...encodePostRegions(state.outbox), ...failed, ...encodeConnected(connected, epoch)]),
+    ...sections.length ? [Buffer.of(sections.length / 2), ...sections] : [],
+  ]);
+
+  const size = head.length + (content?.length ?? 0) + CHECKSUM_SIZE;
+  if (size > MAX_RECORD) throw new RangeError(`a record of ${size} bytes exceeds the limit of 64 MiB: save less content`);
+  return head;
+}
+
+/** Joins the parts of a record, and appends their checksum. @param {Uint8Array[]} parts */
+export function withChecksum(parts) {
+  const size = parts.reduce((sum, part) => sum + part.length, 0), record = Buffer.concat(parts, size + CHECKSUM_SIZE);
+  record.set(checksum(record.subarray(0, size)), size);
+  return record;
+}
+
+/** @param {number} kind @param {bigint} epoch @param {number} base @param {State} state */
+export const encodeRecord = (kind, epoch, base, state) => withChecksum([encodeHead(kind, epoch, base, state), state.content ?? Buffer.alloc(0)]);
+
+/**
+ * Decodes a record, or returns undefined if it is damaged. It throws for a record of a newer format, whose unknown parts the next commit
+ * would lose.
+ * @param {Buffer} data @param {string} folder @returns {StoredRecord | undefined}
  */
 export function decodeRecord(data, folder) {
-  const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4], magic = body.toString("latin1", 0, 4);
-  if (/^TRS[3-9]$/.test(magic)) throw tooNew(folder);
-  if (magic !== MAGIC && magic !== MAGIC_SECTIONS || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
+  const body = data.subarray(0, -CHECKSUM_SIZE), magic = body.toString("latin1", 0, 4);
+  if (/^TRS[4-9]$/.test(magic)) throw tooNew(folder);
+  if (!checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
+  if (magic !== MAGIC_DELTA) return decodeFull(body, folder);
+
+  const stepsAt = HEADER_SIZE + 8 + CHECKSUM_SIZE;
+  if (body.length < stepsAt || body[4] !== STATE) return;
+  const delta = { base: Number(body.readBigUInt64BE(HEADER_SIZE)), checksum: body.subarray(HEADER_SIZE + 8, stepsAt), steps: body.subarray(stepsAt) };
+  return { kind: STATE, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state: {}, delta };
+}
+
+/** Is like `decodeRecord`, for a record without its checksum that is not a delta. @param {Buffer} body @param {string} folder @returns {StoredRecord | undefined} */
+export function decodeFull(body, folder) {
+  const kind = body[4], magic = body.toString("latin1", 0, 4);
+  if (magic !== MAGIC && magic !== MAGIC_SECTIONS) return;
 
   /** @type {Message[][]} */
   const lists = [[], []];

@@ -4,12 +4,14 @@
 import { isUtf8 } from "node:buffer";
 import { randomBytes, randomInt } from "node:crypto";
 import { checkText } from "../checks.js";
+import { StateEncoder, expandDelta } from "./delta.js";
 import { isMarker, isNameFile, markerName, newestMarker, newestNameFile, recordName, recordNumbers } from "./files.js";
-import { checkState } from "./lost.js";
+import { checkBase, checkState } from "./lost.js";
 import { createAndPeek } from "./peek.js";
-import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
+import { CHECKSUM_SIZE, SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
 /** @import { StoredOutbox, StoredSenders } from "../posts/posts.js" */
-/** @import { Alarm } from "./record.js" */
+/** @import { Alarm, StoredRecord } from "./record.js" */
+/** @import { Rope } from "./rope.js" */
 
 /**
  * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
@@ -44,11 +46,18 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 
+/** @typedef {Omit<State, "content"> & { content?: Uint8Array | Rope }} NewState a State to write. With a Rope, only its changes are written */
+
+/** @typedef {{ number: number, base: number }} Version the number of a state, and that of its base if it is a delta. 0 means none */
+
 /** @typedef {Pick<State, "requests" | "outbox" | "senders" | "kind">} Remains the parts of a state that outlive its deletion. `kind` stays only with unsent posts */
 
 export { newestNameFile, recordName, recordNumbers };
 
 const MAX_OPEN_ATTEMPTS = 32;
+/** How long a replaced base stays, so that a distant reader that has just read a delta can still fetch it. */
+const RETIRE_MS = 2000;
+const NO_VERSION = { number: 0, base: 0 };
 /**
  * The file with the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing. A writer other
  * than the room's first appends its seal's number, so that a paused deletion cannot remove the name of a later room.
@@ -82,11 +91,31 @@ export function folderName(room) {
   return `room-${room}`;
 }
 
-/** Returns a record unless it is missing. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
+/** @param {string} folder @param {number} number @returns {never} */
+function failAsDamaged(folder, number) {
+  throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
+}
+
+/** Returns a record unless it is missing. It does not expand a delta. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
 export async function readRecord(bucket, folder, number) {
-  const data = await bucket.read(folder, recordName(number)), record = data && decodeRecord(data, folder);
-  if (data && !record) throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
-  return record;
+  const data = await bucket.read(folder, recordName(number));
+  return data && (decodeRecord(data, folder) ?? failAsDamaged(folder, number));
+}
+
+/**
+ * Is like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
+ * meanwhile, and throws if the base is lost.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number
+ * @param {number} newest the highest record number that the caller knows @returns {Promise<StoredRecord | undefined>}
+ */
+export async function readExpanded(bucket, folder, number, newest = number) {
+  const record = await readRecord(bucket, folder, number), delta = record?.delta;
+  if (!delta) return record;
+
+  const base = await bucket.read(folder, recordName(delta.base));
+  if (base && !decodeRecord(base, folder)) failAsDamaged(folder, delta.base);
+  if (!base?.subarray(-CHECKSUM_SIZE).equals(delta.checksum)) return checkBase(bucket, folder, newest);
+  return { ...record, state: expandDelta(delta, base, folder) ?? failAsDamaged(folder, number) };
 }
 
 /**
@@ -154,10 +183,9 @@ export async function isStored(bucket, room) {
  */
 export async function openStore(bucket, room, epoch) {
   const folder = folderName(room);
-  const read = (/** @type {number} */ number) => readRecord(bucket, folder, number);
   for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
     const before = await bucket.list(folder), nameFile = newestNameFile(before);
-    const last = recordNumbers(before).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0, state: {} };
+    const last = recordNumbers(before).at(-1) ?? 0, newest = last ? await readExpanded(bucket, folder, last) : { kind: SEAL, epoch, base: 0, state: {} };
     if (!newest) continue;
     if (newest.epoch > epoch) throw new FencedError(folder, newest.epoch);
     if (!await checkState(bucket, folder, before, newest)) continue;
@@ -175,17 +203,20 @@ export async function openStore(bucket, room, epoch) {
     // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
     if (highest !== last + 1) continue;
     if (overwrites) throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
-    /** @type {{ kind: number, state: State } | undefined} */
+    /** @type {Pick<StoredRecord, "kind" | "state" | "delta"> | undefined} */
     let loaded = { kind: STATE, state: remains };
-    if (current) loaded = current === last ? newest : await read(current); // the newest record cannot have been replaced, because no other has followed it
+    // The newest record cannot have been replaced, because no other has followed it.
+    if (current) loaded = current === last ? newest : await readExpanded(bucket, folder, current, highest);
     if (loaded?.kind !== STATE) continue;
+    const base = loaded.delta?.base ?? 0;
     // The order matters: a writer's own seal must be gone before the seal that has taken its next number.
-    for (const number of older) if (number !== current) await bucket.delete(folder, recordName(number));
+    for (const number of older) if (number !== current && number !== base) await bucket.delete(folder, recordName(number));
     const knownName = newestNameFile(files) === nameFile ? peeked : undefined;
     const name = current ? await readName(bucket, folder, files, knownName) : undefined; // without a state, the file may belong to a deleted room
     const state = name ? { ...loaded.state, name } : loaded.state;
     const marked = current && newestMarker(files); // without a state, the marker belongs to a deleted room
-    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, name, marked), state };
+    const numbers = { next: last + 2, current: { number: current, base }, previous: NO_VERSION };
+    return { writer: new Writer(bucket, folder, epoch, seal, numbers, name, marked), state };
   }
   throw new Error(`open ${folder}: a record is missing, or another backend keeps writing the room; try again`);
 }
@@ -201,8 +232,9 @@ export class Writer {
   /** The number of the room's marker, or 0. */
   #marked;
   #busy = false;
-  /** The record that a failed `create` may have written. @type {Buffer | undefined} */
+  /** The record that a failed `create` may have written. @type {{ record: Buffer, base: number } | undefined} */
   #pending;
+  #encoder = new StateEncoder();
   #deleting = false;
   /** The files that are left to remove once the tombstone is stored. @type {string[] | undefined} */
   #obsolete;
@@ -212,7 +244,7 @@ export class Writer {
   /**
    * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
    * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
-   * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
+   * @param {{ next: number, current: Version, previous: Version }} numbers of the next record and of the two newest states
    * @param {string} [name] what the folder has as the room's name
    * @param {number} [marked] the number of the room's marker
    */
@@ -228,7 +260,7 @@ export class Writer {
 
   /** How often the room was opened since its last commit, including this writer's open. */
   get opensSinceCommit() {
-    return this.#numbers.next - 1 - this.#numbers.current;
+    return this.#numbers.next - 1 - this.#numbers.current.number;
   }
 
   /** What the writer's tombstone has, once that is stored. */
@@ -236,13 +268,13 @@ export class Writer {
     return this.#remains;
   }
 
-  /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
+  /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {NewState} state */
   commit(state) {
     return this.#exclusively("commit", async () => {
       if (this.#deleting) throw new Error(`commit ${this.#folder}: the room was deleted; open it again`);
       if (state.name && this.#takesName(state.name)) await this.#createName(state.name); // first, so that a crash never leaves the content without it
       await this.#finishPending();
-      this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state);
+      this.#pending = this.#encoder.encode(this.#numbers.next, this.#epoch, this.#numbers.current.number, state);
       await this.#create(this.#pending);
       if (!this.#marked) await this.#createMarker();
     });
@@ -287,7 +319,7 @@ export class Writer {
   async #createTombstone(remains) {
     await this.#finishPending();
     const files = await this.#bucket.list(this.#folder), records = recordNumbers(files).filter((number) => number < this.#numbers.next);
-    this.#pending = encodeRecord(SEAL, this.#epoch, 0, { ...remains, content: Buffer.from(TOMBSTONE) });
+    this.#pending = { record: encodeRecord(SEAL, this.#epoch, 0, { ...remains, content: Buffer.from(TOMBSTONE) }), base: 0 };
     await this.#create(this.#pending);
     this.#remains = remains;
     const others = new Set(files.filter((file) => isNameFile(file) || isMarker(file) || file.startsWith(TEMP_PREFIX)));
@@ -300,7 +332,7 @@ export class Writer {
    * so after an error the next commit tries again.
    */
   async #createMarker() {
-    const number = this.#numbers.current, bucket = /** @type {Bucket & BackgroundCreator} */ (this.#bucket);
+    const { number } = this.#numbers.current, bucket = /** @type {Bucket & BackgroundCreator} */ (this.#bucket);
     try {
       if (bucket.createInBackground) bucket.createInBackground(this.#folder, markerName(number));
       else await bucket.create(this.#folder, markerName(number), Buffer.alloc(0));
@@ -322,16 +354,26 @@ export class Writer {
     this.#name = name;
   }
 
-  /** @param {Buffer} record */
-  async #create(record) {
+  /** @param {{ record: Buffer, base: number }} pending */
+  async #create({ record, base }) {
     const bucket = this.#bucket, folder = this.#folder, { next, current, previous } = this.#numbers;
     // Deleting first keeps the deletions in order, and leaves no third state after a crash.
-    if (previous) await bucket.delete(folder, recordName(previous));
+    if (previous.number && previous.number !== current.base) await bucket.delete(folder, recordName(previous.number));
     const { created, peeked } = await createAndPeek(bucket, folder, recordName(next), record, this.#seal.name);
     const stored = created || (await bucket.read(folder, recordName(next)))?.equals(record);
     // The number may have been free only because a later writer has deleted the seal there.
     if (!stored || !(peeked ?? await bucket.read(folder, this.#seal.name))?.equals(this.#seal.data)) throw new FencedError(folder);
-    this.#numbers = { next: next + 1, current: next, previous: current };
+    this.#numbers = { next: next + 1, current: { number: next, base }, previous: current };
     this.#pending = undefined;
+    if (previous.base && previous.base !== current.base) setTimeout(() => this.#deleteBase(previous.base), RETIRE_MS).unref();
+  }
+
+  /** @param {number} number */
+  async #deleteBase(number) {
+    try {
+      await this.#bucket.delete(this.#folder, recordName(number));
+    } catch {
+      // the next opener deletes it
+    }
   }
 }

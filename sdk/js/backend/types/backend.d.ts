@@ -7,6 +7,7 @@ export { fetchRoom } from "./requests/fetch.js";
 export { listRooms, readRoom } from "./store/inspect.js";
 export { postgresBucket } from "./store/postgres.js";
 export { openPostgresPool } from "./store/postgres-pool.js";
+export { Rope } from "./store/rope.js";
 export { s3Bucket } from "./store/s3.js";
 export { FencedError, openStore } from "./store/store.js";
 export { issueToken } from "./token.js";
@@ -194,8 +195,8 @@ export type Handlers<R = any, S = any> = {
      */
     postFailed?: (room: Room<R, S>, failure: PostFailure) => unknown;
     /**
-     * returns the room's content for `store`. Without `store`, it runs only before a
-     * move on command, and must store the content itself. If it throws, the room does not move
+     * returns the room's content for `store`: a string, bytes or a `Rope`. Without `store`, it runs
+     * only before a move on command, and must store the content itself. If it throws, the room does not move
      */
     save?: (room: Room<R, S>) => unknown;
     /**

@@ -33,6 +33,8 @@ import { isServerCall, receiveServerCall } from "./server-calls.js";
 
 /** The default of the option `rejoinWait`, as in @trunkline/backend. */
 const REJOIN_WAIT_MS = 10_000;
+/** From this size on, a room without incremental commits gets a hint. */
+const LARGE_ROOM = 64 << 10;
 
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
@@ -80,7 +82,7 @@ function handlersOfKind(kind, settings) {
     },
     load: (room) => whileLoading(isCopy(room), () => load(kind, room, settings)),
     dryRun: ({ data }) => new DryRun(data.host).run(settings.dryRun.includes("join")),
-    save: ({ data }) => data.host.record.encode(),
+    save: ({ data }) => save(data.host),
     join: ({ data }, session) => data.host.presence.join(session),
     leave: ({ data }, session) => data.host.presence.leave(session),
     reconnect({ data }, session) {
@@ -105,6 +107,16 @@ function handlersOfKind(kind, settings) {
       return handler === "postFailed" ? "reload" : "continue";
     },
   };
+}
+
+/** @param {Host} host */
+function save({ record, kind, room, settings }) {
+  const content = record.encode();
+  if (content.length > LARGE_ROOM && !kind.isIncremental) {
+    settings.reporter.warn(kind.name, "large", `each commit of room ${JSON.stringify(room.name)} writes over ${content.length >> 10} KiB; ` +
+      "add `static incremental = true` to its class to write only the changes");
+  }
+  return content;
 }
 
 /** @param {Host} host @param {Request} request @param {Caller} caller */

@@ -35,6 +35,7 @@ export class Kind {
     this.tickEvery = sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0;
     /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
     this.isOptimistic = Reflect.get(Class, "optimistic") === true;
+    this.isIncremental = Reflect.get(Class, "incremental") === true;
     this.hasPostFailed = Boolean(sample.postFailed);
     /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;

@@ -31,6 +31,9 @@ function hash(value, bytes) {
   return createHash("sha256").update(text).digest().toString("base64url", 0, bytes);
 }
 
+/** @param {ClientReceipts} client @returns {ClientReceipts} */
+const copyOf = (client) => ({ ...client, receipts: client.receipts.map(([n, outcome]) => [n, outcome]) });
+
 /**
  * The outcomes of servers' calls, which are saved with the state so that a retry gets the first outcome. Calls without a key are tracked
  * apart, so that they cannot evict a payment's key, and leave as soon as their client has the outcome.
@@ -84,7 +87,7 @@ export class Receipts {
     this.#count(receipt);
   }
 
-  /** Drops the expired receipts, and returns the others, or undefined if none is left. @returns {SavedReceipts | undefined} */
+  /** Drops the expired receipts, and returns the others, or undefined if none is left. The result never changes. @returns {SavedReceipts | undefined} */
   save() {
     const now = Date.now();
     for (const [key, receipt] of this.#keys) {
@@ -97,7 +100,7 @@ export class Receipts {
       this.#clients.delete(client);
       for (const receipt of receipts) this.#uncount(receipt);
     }
-    return this.#keys.size || this.#clients.size ? { keys: [...this.#keys.values()], clients: [...this.#clients.values()] } : undefined;
+    return this.#keys.size || this.#clients.size ? { keys: [...this.#keys.values()], clients: [...this.#clients.values()].map(copyOf) } : undefined;
   }
 
   /** @param {KeyReceipt | NumberReceipt} receipt */
@@ -110,8 +113,10 @@ export class Receipts {
 
     for (const oldest of this.#sizes.keys()) {
       if (this.#size <= MAX_RESULTS) break;
-      const { refused } = oldest[1];
-      oldest[1] = refused ? { refused } : { applied: true };
+      /** @type {Kept} */
+      const brief = oldest[1].refused ? { refused: oldest[1].refused } : { applied: true };
+      if (oldest.length === 2) oldest[1] = brief;
+      else this.#keys.set(oldest[0], [oldest[0], brief, oldest[2], oldest[3]]); // `save` has shared the old one
       this.#uncount(oldest);
     }
   }

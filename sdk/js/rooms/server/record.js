@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { isRecord } from "../shared/json.js";
 import { seal } from "./draft.js";
+import { IncrementalJSON } from "./incremental-json.js";
 import { Receipts } from "./receipts.js";
 import { Replies } from "./replies.js";
 import { isolatedCopy } from "./run.js";
@@ -50,6 +51,7 @@ const START = Buffer.from('{"typedRoom":');
 export class RoomRecord {
   #version;
   #fields;
+  #json;
 
   /**
    * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
@@ -59,6 +61,7 @@ export class RoomRecord {
   constructor(kind, { object, firstState }, content, attempt) {
     const first = attempt("constructor", () => isolatedCopy(firstState, "state")); // rooms must neither share nor freeze a constant
     this.#version = kind.version;
+    this.#json = kind.isIncremental ? new IncrementalJSON() : undefined;
     this.#fields = isRecord(first) ? Object.keys(first) : [];
 
     const life = randomBytes(6).toString("base64url");
@@ -88,7 +91,7 @@ export class RoomRecord {
       typedRoom, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online),
       ...tasks.length > 0 && { tasks, alarmAt }, serverCalls,
     };
-    return JSON.stringify(saved);
+    return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);
   }
 }
 

@@ -37,6 +37,8 @@ const anyMethods = (use) => new Proxy({}, {
  *
  * A class with `static optimistic = true` sends views and events without waiting for the commit, so a crash can take them back. Its calls
  * still resolve after their commit. Leave it off in a game that reveals secrets or random draws.
+ *
+ * A class with `static incremental = true` commits only its changes, and a full snapshot occasionally. Use it for large states.
  */
 export class Room {
   /** The part of the room's name after the colon, or "" for a name without one. @readonly */

@@ -1,6 +1,6 @@
 import { Cleaner } from "./cleaner.js";
 import type { StoreMonitor } from "./monitor.js";
-import type { Remains, State } from "../store/store.js";
+import type { NewState, Remains, State } from "../store/store.js";
 /** Makes a room's calls to the store, which open, commit and delete it, one write at a time. */
 export declare class RoomWriter {
     #private;
@@ -30,8 +30,8 @@ export declare class RoomWriter {
      * @param {AbortSignal} signal aborts when the room leaves
      */
     openWithRetries(signal: AbortSignal): Promise<State>;
-    /** @param {State} state */
-    commit(state: State): Promise<void>;
+    /** @param {NewState} state */
+    commit(state: NewState): Promise<void>;
     /**
      * Replaces the room in the store with a tombstone that keeps the given keys and posts, and opens the room again if an earlier tombstone
      * has other posts. It resolves only when the room's other files are gone, because they contain the room's data.

@@ -10,7 +10,7 @@ import type { Reply } from "../requests/reply.js";
 import type { RoomState } from "../room/room.js";
 import type { Router } from "../router.js";
 import type { SessionState } from "../sessions/session.js";
-import type { State } from "../store/store.js";
+import type { NewState as State } from "../store/store.js";
 export type Checkpoint = {
     state: State;
     change: number;

@@ -38,9 +38,11 @@ export declare class UnsavableSearch {
     /**
      * Throws if the result of `save` is too large for a store. Otherwise it clears the suspected input and the last failure, and returns that
      * result.
-     * @param {Buffer} content
+     * @template {{ length: number }} Content @param {Content} content
      */
-    checkContent(content: Buffer): Buffer;
+    checkContent<Content extends {
+        length: number;
+    }>(content: Content): Content;
     /**
      * Marks `save` as failed, and returns the suspect messages, as a map from each client to the number of its last handled message. Further
      * failures in a row return the map of the first.

@@ -82,8 +82,8 @@ export declare class RoomState {
     acceptedAt: number;
     /** Whether the store had the room when this backend loaded it. */
     wasStored: boolean;
-    /** The room before the running task, if that is a keyed request or the room is new. @type {import("../store/store.js").State | undefined} */
-    before: import("../store/store.js").State | undefined;
+    /** The room before the running task, if that is a keyed request or the room is new. @type {import("../store/store.js").NewState | undefined} */
+    before: import("../store/store.js").NewState | undefined;
     /** Whether the room has left, and its last handler has returned. */
     finished: boolean;
     /** The tunnel through which a rollout's copy of a room reads other rooms. A real room has none. @type {Tunnel | undefined} */

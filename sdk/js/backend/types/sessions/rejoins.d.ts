@@ -1,7 +1,7 @@
 import type { RoomState } from "../room/room.js";
 import type { Router } from "../router.js";
 import type { SessionState } from "./session.js";
-import type { State } from "../store/store.js";
+import type { NewState } from "../store/store.js";
 /**
  * Calls the handler `rejoined` once, when the players of a loaded room have returned or `rejoinWait` has passed. For that, each commit
  * lists the connected players. It does nothing without the handler. sdk/rejoins.go is its twin.
@@ -13,9 +13,9 @@ export declare class Rejoins {
     /**
      * Sets the players to wait for to those that the room's last commit lists as connected. A room without a commit has none, and a commit
      * without that list leaves them unknown.
-     * @param {State} state
+     * @param {NewState} state
      */
-    expect({ content, connected }: State): void;
+    expect({ content, connected }: NewState): void;
     /**
      * Starts a timer that queues `rejoined` after `rejoinWait`, or queues it at once if no player is missing. Call it when the room is
      * accepted. It does nothing, and `rejoined` never runs, if `loaded` is false or the room lacks that handler.

@@ -9,3 +9,8 @@ export type RecordHead = {
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files @param {RecordHead} [newest] the newest record in `files`
  */
 export declare function checkState(bucket: ReadOnlyBucket, folder: string, files: string[], newest?: RecordHead): Promise<boolean>;
+/**
+ * Call it when a delta's base is missing. It throws unless a later record explains that, and the caller then starts over.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} newest the highest record number that the caller knows
+ */
+export declare function checkBase(bucket: ReadOnlyBucket, folder: string, newest: number): Promise<undefined>;

@@ -1,6 +1,7 @@
 import { newestNameFile, recordName, recordNumbers } from "./files.js";
 import type { StoredOutbox, StoredSenders } from "../posts/posts.js";
-import type { Alarm } from "./record.js";
+import type { Alarm, StoredRecord } from "./record.js";
+import type { Rope } from "./rope.js";
 export type Bucket = {
     /**
      * the path or URL, for error messages
@@ -81,9 +82,17 @@ export type State = {
      */
     name?: string;
 };
+export type NewState = Omit<State, "content"> & {
+    content?: Uint8Array | Rope;
+};
+export type Version = {
+    number: number;
+    base: number;
+};
 export type Remains = Pick<State, "requests" | "outbox" | "senders" | "kind">;
 /** @import { StoredOutbox, StoredSenders } from "../posts/posts.js" */
-/** @import { Alarm } from "./record.js" */
+/** @import { Alarm, StoredRecord } from "./record.js" */
+/** @import { Rope } from "./rope.js" */
 /**
  * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
  * @typedef {object} Bucket
@@ -112,6 +121,8 @@ export type Remains = Pick<State, "requests" | "outbox" | "senders" | "kind">;
  * @property {string[]} [connected] the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
+/** @typedef {Omit<State, "content"> & { content?: Uint8Array | Rope }} NewState a State to write. With a Rope, only its changes are written */
+/** @typedef {{ number: number, base: number }} Version the number of a state, and that of its base if it is a delta. 0 means none */
 /** @typedef {Pick<State, "requests" | "outbox" | "senders" | "kind">} Remains the parts of a state that outlive its deletion. `kind` stays only with unsent posts */
 export { newestNameFile, recordName, recordNumbers };
 export declare const MAX_NAME = 64;
@@ -130,24 +141,15 @@ export declare class FencedError extends Error {
 }
 /** @param {string} room */
 export declare function folderName(room: string): string;
-/** Returns a record unless it is missing. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
-export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number): Promise<{
-    kind: number;
-    epoch: bigint;
-    base: number;
-    state: {
-        requests?: Buffer;
-        alarm?: Alarm;
-        kind?: string;
-        outbox?: StoredOutbox;
-        senders?: StoredSenders;
-        connected?: string[];
-        name?: string;
-        content: Buffer;
-        handled: Message[];
-        failed: Message[];
-    };
-} | undefined>;
+/** Returns a record unless it is missing. It does not expand a delta. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
+export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number): Promise<StoredRecord | undefined>;
+/**
+ * Is like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
+ * meanwhile, and throws if the base is lost.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number
+ * @param {number} newest the highest record number that the caller knows @returns {Promise<StoredRecord | undefined>}
+ */
+export declare function readExpanded(bucket: ReadOnlyBucket, folder: string, number: number, newest?: number): Promise<StoredRecord | undefined>;
 /**
  * Returns the room's name, unless it has none or a deletion has removed it.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files @param {Buffer} [known] the newest name file, if it was read already
@@ -182,7 +184,7 @@ export declare class Writer {
     /**
      * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
      * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
-     * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
+     * @param {{ next: number, current: Version, previous: Version }} numbers of the next record and of the two newest states
      * @param {string} [name] what the folder has as the room's name
      * @param {number} [marked] the number of the room's marker
      */
@@ -191,15 +193,15 @@ export declare class Writer {
         data: Buffer;
     }, numbers: {
         next: number;
-        current: number;
-        previous: number;
+        current: Version;
+        previous: Version;
     }, name?: string, marked?: number);
     /** How often the room was opened since its last commit, including this writer's open. */
     get opensSinceCommit(): number;
     /** What the writer's tombstone has, once that is stored. */
     get remains(): Remains | undefined;
-    /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
-    commit(state: State): Promise<void>;
+    /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {NewState} state */
+    commit(state: NewState): Promise<void>;
     /**
      * Removes the room's states and its name. One small record stays, which fences earlier writers. After an error the room is whole or
      * deleted, and the caller can delete again, except after a FencedError.

@@ -12,6 +12,7 @@ export declare class Kind {
     tickEvery: number;
     /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
     isOptimistic: boolean;
+    isIncremental: boolean;
     hasPostFailed: boolean;
     /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     needsCreate: boolean;

@@ -44,6 +44,6 @@ export declare class Receipts {
     find({ key, client, n }: CallIdentity, method: string, args: unknown[]): Kept | "mismatch" | undefined;
     /** @param {CallIdentity} identity @param {string} method @param {unknown[]} args as they arrived @param {Outcome} outcome */
     add({ key, client, n, settled, within }: CallIdentity, method: string, args: unknown[], outcome: Outcome): void;
-    /** Drops the expired receipts, and returns the others, or undefined if none is left. @returns {SavedReceipts | undefined} */
+    /** Drops the expired receipts, and returns the others, or undefined if none is left. The result never changes. @returns {SavedReceipts | undefined} */
     save(): SavedReceipts | undefined;
 }

@@ -64,5 +64,5 @@ export declare class RoomRecord {
      * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
      */
     constructor(kind: Kind, { object, firstState }: Instance, content: Buffer | undefined, attempt: Attempt);
-    encode(): string;
+    encode(): string | import("@trunkline/backend").Rope;
 }

@@ -15,6 +15,8 @@ export declare function construct(Class: RoomClass, id: string): Room & import("
  *
  * A class with `static optimistic = true` sends views and events without waiting for the commit, so a crash can take them back. Its calls
  * still resolve after their commit. Leave it off in a game that reveals secrets or random draws.
+ *
+ * A class with `static incremental = true` commits only its changes, and a full snapshot occasionally. Use it for large states.
  */
 export declare class Room {
     /** The part of the room's name after the colon, or "" for a name without one. @readonly */
