@@ -247,6 +247,16 @@ export class Session {
     return this.#state.send(this.#state.room.checkSend(data, unreliable), unreliable);
   }
 
+  /**
+   * Leaves the client out of the room's commits until its next message. A stored room otherwise lists each past client's last message, to
+   * detect a resend. Call it while handling a message that is harmless to repeat, and that the client sent when its `buffered` was 0.
+   * It has no effect within 10 minutes of a reconnect, because the previous connection may still deliver a duplicate.
+   */
+  markAcknowledged() {
+    const state = this.#state;
+    if (!state.mayGetStaleMessages) state.room.stored?.forgetHandled(state);
+  }
+
   /** Disconnects the client after the messages sent so far. See `CloseError` for the codes. */
   close(code = 1000, reason = "") {
     this.#state.room.sessions.closeSession(this.#state, new CloseError(code, reason));

@@ -120,7 +120,7 @@ test("when a session ends, a call that was sent is unknown, and one that still w
   assert.deepEqual([sent.length, link.snapshot.status, link.snapshot.error.message], [65, "closed", "Kicked"]);
 });
 
-test("an idle page confirms a large reply at once, and a small one only with its next call", async () => {
+test("an idle page confirms a large reply at once, and a small one with its next call", async () => {
   const { link, sent, receive } = openLink();
   for (const [n, value] of [[2, "small"], [3, "x".repeat(2000)]]) {
     const called = link.call("a");

@@ -196,6 +196,11 @@ export class StoredRoom {
     return !failed;
   }
 
+  /** @param {SessionState} session */
+  forgetHandled(session) {
+    this.#handled.delete(session.key);
+  }
+
   /** An exception has no handler to fail, so it counts as false. @param {SessionState} session @param {Buffer} data */
   #skipsCommit(session, data) {
     try {

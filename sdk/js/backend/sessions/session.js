@@ -12,6 +12,8 @@ import { SentMessages } from "./sent.js";
 const MAX_CHANNELS = 4;
 /** How many acknowledged messages a session remembers as lost, for a client whose connection has lost the notice. */
 const MAX_LOST = 64;
+/** How long a message may be in transit on a connection that its client has given up. It is far above a node's timeouts. */
+const MAX_TRANSIT_MS = 600_000;
 
 /** The delivery state of one session. It outlives the client's connections and the backend's tunnels. */
 export class SessionState {
@@ -33,6 +35,8 @@ export class SessionState {
   hasMessages = false;
   /** Whether the client was in the room before this session began, for example on a backend that has failed. */
   resumed = false;
+  /** When a channel last continued an earlier connection, tunnel or backend. */
+  resumedAt = -Infinity;
   /** The name by which the client has asked for the room, or "" for its ID. */
   roomName = "";
   /** Whether the client may have had a gap that the handler `reconnect` has not been told of. */
@@ -55,6 +59,11 @@ export class SessionState {
     this.key = key;
     /** @type {Session} */
     this.api = new Session(this, user, info);
+  }
+
+  /** Whether an earlier connection may still deliver a message that the client has since had acknowledged. */
+  get mayGetStaleMessages() {
+    return performance.now() - this.resumedAt < MAX_TRANSIT_MS;
   }
 
   /** The last message that the backend may acknowledge. */

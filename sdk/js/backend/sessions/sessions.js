@@ -93,6 +93,7 @@ export class RoomSessions {
       else session.upgrade = head?.acceptUpgrade();
     }
     Object.assign(session.api, { name: userName, info });
+    if (resumed) session.resumedAt = performance.now();
     if (!head?.anonymous) this.#room.expiry.expectSession();
 
     const channel = new Channel(this.#room.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);

@@ -175,6 +175,12 @@ export declare class Session<SessionData = any> {
     send(data: Data, options?: {
         unreliable?: boolean;
     }): boolean;
+    /**
+     * Leaves the client out of the room's commits until its next message. A stored room otherwise lists each past client's last message, to
+     * detect a resend. Call it while handling a message that is harmless to repeat, and that the client sent when its `buffered` was 0.
+     * It has no effect within 10 minutes of a reconnect, because the previous connection may still deliver a duplicate.
+     */
+    markAcknowledged(): void;
     /** Disconnects the client after the messages sent so far. See `CloseError` for the codes. */
     close(code?: number, reason?: string): void;
 }

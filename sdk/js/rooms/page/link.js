@@ -6,7 +6,10 @@ import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 /** @import { Down, Reply, Up } from "../shared/protocol.js" */
 /** @import { Snapshot, Status } from "../shared/types.js" */
 
-/** A session in a room, which sends reliable messages. @typedef {{ send(text: string): unknown, close(): Promise<void> }} Connection */
+/**
+ * A session in a room, which sends reliable messages.
+ * @typedef {{ send(text: string): unknown, close(): Promise<void>, status?: string, buffered?: number }} Connection
+ */
 /** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
 /** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
 /**
@@ -17,11 +20,10 @@ import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 const CLOSE_MS = 5000;
 /** The bytes of MAX_CALL that are reserved for a message's fields other than its call and input. */
 const ENVELOPE = 240;
-/**
- * If a room's message with replies has more characters than this and no call is open, the page confirms the replies at once. Otherwise
- * it confirms them with its next call, because each message of a page costs the room a commit.
- */
-const LARGE_MESSAGE = 1024;
+/** A page confirms its replies with its next call, when it closes, or after IDLE_MS. It confirms a message over LARGE_MESSAGE immediately. */
+const IDLE_MS = 2000, LARGE_MESSAGE = 1024;
+/** A confirmation waits briefly for the last acknowledgement, which a node may delay by 50 ms. */
+const ACK_POLL_MS = 10, MAX_ACK_POLLS = 100;
 
 /** A page's side of one session in a typed room. It sends calls, matches their replies, patches the view, and passes on events. */
 export class Link {
@@ -35,6 +37,10 @@ export class Link {
   /** The unanswered calls, in the order in which they were made. @type {OpenCall[]} */
   #calls = [];
   #lastNumber = 0;
+  /** The last number that `#confirm` has confirmed. */
+  #confirmed = 0;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #idleTimer;
   /** Distinguishes the room from deleted ones of the same name. It is undefined until the room has answered. @type {string | undefined} */
   #life;
   /** The number of the sync whose answer the page waits for, or 0. Patches and replies are ignored until that answer arrives. */
@@ -124,7 +130,12 @@ export class Link {
     if (deleted) this.#endAsDeleted();
     else if (this.#calls.length) this.#sendCalls();
     else if (replies.length && text.length > LARGE_MESSAGE) this.#send({ settled: this.#lastNumber });
-    if (!this.#calls.length) this.#onIdle();
+    if (this.#calls.length) return;
+
+    this.#onIdle();
+    if (this.isClosing || !replies.length && !sync) return;
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = setTimeout(() => this.#confirm(), IDLE_MS);
   }
 
   /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
@@ -149,6 +160,7 @@ export class Link {
     }
     this.#join?.reject(error ?? new Error("the room is closed"));
     this.#onIdle();
+    clearTimeout(this.#idleTimer);
     this.#update({ status: "closed", waiting: undefined, error });
   }
 
@@ -162,7 +174,25 @@ export class Link {
     clearTimeout(timer);
 
     this.end(1000, "");
+    if (this.#mayConfirm) await this.#confirm();
+    this.#confirmed = Infinity; // a closing session rejects messages
     await this.#connection?.close();
+  }
+
+  /** A page that has no view yet may be waiting for `create`, and each message would extend that wait. */
+  get #mayConfirm() {
+    return this.#connection?.status === "connected" && this.snapshot.state !== undefined && !this.#calls.length && this.#confirmed < this.#lastNumber;
+  }
+
+  /** Lets the room drop the page's replies from its record, and also the page's last message number once no resend is possible. */
+  async #confirm() {
+    const connection = /** @type {Connection} */ (this.#connection);
+    for (let polls = 0; this.#mayConfirm && connection.buffered && polls < MAX_ACK_POLLS; polls++) {
+      await new Promise((resolve) => setTimeout(resolve, ACK_POLL_MS));
+    }
+    if (!this.#mayConfirm) return;
+    this.#confirmed = this.#lastNumber;
+    connection.send(JSON.stringify({ page: this.#page, life: this.#life, settled: this.#confirmed, acked: !connection.buffered || undefined }));
   }
 
   /** @param {unknown} view @param {Down["patches"] & {}} patches */

@@ -22,10 +22,10 @@ let last = /** @type {{ data: Buffer, message: Up, hasSafeInput: boolean } | und
 /** The replies to unsaved calls, which a page misses while it waits for a sync. @type {WeakMap<Session, Replies>} */
 const unsavedReplies = new WeakMap();
 
-/** Reports whether a message is an unsaved call, or only confirms the replies to such calls. @param {Host} host @param {Session} session @param {Buffer} data */
-export function needsNoCommit(host, session, data) {
-  const { page, n, settled, call } = read(data).message;
-  return n === undefined ? !host.record.replies.hasSettled(session.user, page, settled) : isUnsaved(host, call);
+/** Reports whether a message is an unsaved call, or a confirmation, whose effect can wait for any later commit. @param {Host} host @param {Buffer} data */
+export function needsNoCommit(host, data) {
+  const { n, call } = read(data).message;
+  return n === undefined || isUnsaved(host, call);
 }
 
 /** No call has the name "", with which the test kit waits for a page's view. @param {Host} host @param {string | undefined} name */
@@ -59,11 +59,11 @@ async function handleResent(host, session, messages) {
 }
 
 /** @param {Host} host @param {Session} session @param {Up} message */
-async function handleMessage(host, session, { page, n, settled, call, input }, hasSafeInput = false) {
+async function handleMessage(host, session, { page, n, settled, acked, call, input }, hasSafeInput = false) {
   const { replies } = host.record, { user } = session;
   replies.confirm(user, page, settled);
   unsavedReplies.get(session)?.confirm(user, page, settled);
-  if (n === undefined) return;
+  if (n === undefined) return acked === true ? session.markAcknowledged() : undefined;
   if (call === undefined) {
     return host.publish({ session, sync: n, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
   }

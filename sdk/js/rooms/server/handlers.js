@@ -133,7 +133,7 @@ function load(kind, room, settings) {
 
   const host = new Host(kind, room, id, settings), { record, instance } = host;
   room.data = { host };
-  room.skipCommitWhen((session, data) => needsNoCommit(host, session, data));
+  room.skipCommitWhen((_, data) => needsNoCommit(host, data));
   host.tasks.resume();
   if (!kind.tickEvery) return;
 

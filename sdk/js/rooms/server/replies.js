@@ -47,11 +47,6 @@ export class Replies {
     this.#drop(user, (kept) => kept.page === page && kept.reply.n <= settled);
   }
 
-  /** Reports whether `confirm` would drop any reply. @param {string} user @param {string} page @param {number} settled */
-  hasSettled(user, page, settled) {
-    return this.of(user, page).some(({ n }) => n <= settled);
-  }
-
   /** @param {string} user @param {string} page */
   of(user, page) {
     return this.#shelves.get(user)?.kept.filter((kept) => kept.page === page).map(({ reply }) => reply) ?? [];

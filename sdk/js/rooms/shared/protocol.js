@@ -10,6 +10,7 @@ import { checkJSON } from "./json.js";
  * @property {string} page distinguishes this connection's calls from those of the user's other connections
  * @property {number} [n] counts the page's messages
  * @property {number} settled the page needs no reply up to this number any more
+ * @property {true} [acked] in a confirmation: the backend has acknowledged all earlier messages, so the page will resend none
  * @property {string} [life] the value that the room has sent. It keeps a later room of the same name from running the page's calls again
  * @property {string} [call]
  * @property {unknown} [input]

@@ -74,6 +74,8 @@ export declare class StoredRoom {
      * @param {SessionState} session @param {Buffer} data @param {number} [seq]
      */
     recordMessage(session: SessionState, data: Buffer, seq?: number): boolean;
+    /** @param {SessionState} session */
+    forgetHandled(session: SessionState): void;
     /** Reports whether a message has made its handler throw on an earlier backend. @param {{ key: string }} session @param {number} seq */
     hasFailed(session: {
         key: string;

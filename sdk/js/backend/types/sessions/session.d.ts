@@ -29,6 +29,8 @@ export declare class SessionState {
     hasMessages: boolean;
     /** Whether the client was in the room before this session began, for example on a backend that has failed. */
     resumed: boolean;
+    /** When a channel last continued an earlier connection, tunnel or backend. */
+    resumedAt: number;
     /** The name by which the client has asked for the room, or "" for its ID. */
     roomName: string;
     /** Whether the client may have had a gap that the handler `reconnect` has not been told of. */
@@ -46,6 +48,8 @@ export declare class SessionState {
     resumeTimer: NodeJS.Timeout | undefined;
     /** @param {RoomState} room @param {string} key @param {string} user @param {Info} info */
     constructor(room: RoomState, key: string, user: string, info: Info);
+    /** Whether an earlier connection may still deliver a message that the client has since had acknowledged. */
+    get mayGetStaleMessages(): boolean;
     /** The last message that the backend may acknowledge. */
     get lastCompleted(): number;
     /** @param {Channel} channel */

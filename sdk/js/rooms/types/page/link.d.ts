@@ -3,6 +3,8 @@ import type { Snapshot } from "../shared/types.js";
 export type Connection = {
     send(text: string): unknown;
     close(): Promise<void>;
+    status?: string;
+    buffered?: number;
 };
 export type Dial = (link: Link) => Connection;
 export type Expectation = {

@@ -23,8 +23,6 @@ export declare class Replies {
     add(user: string, page: string, reply: Reply): void;
     /** Drops a page's replies up to the confirmed number `settled`. @param {string} user @param {string} page @param {number} settled */
     confirm(user: string, page: string, settled: number): void;
-    /** Reports whether `confirm` would drop any reply. @param {string} user @param {string} page @param {number} settled */
-    hasSettled(user: string, page: string, settled: number): boolean;
     /** @param {string} user @param {string} page */
     of(user: string, page: string): Reply[];
     /** @param {string} user */
