@@ -1,4 +1,4 @@
-// Runs several calls of a bucket in one statement. sdk/store/postgres_calls.go has the same statements, and
+// Runs several calls of a bucket in one statement. sdk/store/postgres_calls.go has the same statements except for USE_LZ4, and
 // docs/internals/design/store.md explains them.
 
 /**
@@ -37,6 +37,9 @@ export const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_
 const CALLS = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
   AS c (number int, op text, folder text, name text, other text, start int, size int)`;
 
+/** A condition that makes the transaction compress its rows with LZ4, because pglz can take most of the server's CPU time. */
+const USE_LZ4 = "AND set_config('default_toast_compression', 'lz4', true) <> ''";
+
 /**
  * Returns the statement for reads and listings. Each of its rows has a call's number, followed by a file's content or a listed name. If
  * a file has more than $3 bytes, its row has only the call's number, negated.
@@ -52,10 +55,10 @@ const lookups = (table) => `WITH "Calls" AS (${CALLS})
  * Returns the statement for creates and deletes. It yields a row for each new file, with the call's number and the result of the subquery
  * `peeked`, and skips a file that exists. $3 is an optional lock timeout, and $4 is the content of all new files.
  * Without any lock timeout, a statement that its client has abandoned could hold a connection forever. The order prevents deadlocks.
- * @param {string} table @param {string} peeked
+ * @param {string} table @param {string} peeked @param {string} settings further conditions
  */
-const writes = (table, peeked) => `WITH "Calls" AS (${CALLS}
-    WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> ''
+const writes = (table, peeked, settings) => `WITH "Calls" AS (${CALLS}
+    WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> '' ${settings}
     ORDER BY folder COLLATE "C", name COLLATE "C"),
   "Deleted" AS (DELETE FROM ${table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
   INSERT INTO ${table} AS created (prefix, folder, name, data)
@@ -81,6 +84,7 @@ export const asBuffer = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, b
  * and then one of its values.
  */
 export class CallRunner {
+  usesLZ4 = false;
   #table;
   #query;
   /** Whether the table shows the column xmax. It is true until a write finds that it does not, as with a view. */
@@ -119,16 +123,16 @@ export class CallRunner {
   /** @param {Call[]} calls */
   async #write(calls) {
     const table = this.#table, data = Buffer.concat(calls.flatMap((call) => call.data ?? []));
-    const values = [encodeCalls(calls), calls.length > 1 ? SHARED_LOCK_TIMEOUT : "", data];
+    const values = [encodeCalls(calls), calls.length > 1 ? SHARED_LOCK_TIMEOUT : "", data], settings = this.usesLZ4 ? USE_LZ4 : "";
 
     try {
-      if (this.#hasXmax) return await this.#query(writes(table, peek(table)), ...values);
+      if (this.#hasXmax) return await this.#query(writes(table, peek(table), settings), ...values);
     } catch (error) {
       if (!XMAX_REFUSALS.includes(Object(error).code)) throw error;
     }
 
     // The table does not show xmax, so write without peeking, and do so from now on.
-    const rows = await this.#query(writes(table, "NULL::bytea"), ...values);
+    const rows = await this.#query(writes(table, "NULL::bytea", settings), ...values);
     this.#hasXmax = false;
     return rows;
   }

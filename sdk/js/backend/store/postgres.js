@@ -40,6 +40,8 @@ const statements = (table) => ({
     WHEN to_regclass('${table}') IS NULL THEN 'missing'
     WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('${table}')) <> 'p' THEN 'unlogged'
     ELSE 'ready' END AS state`,
+  // An operator's own choice of compression stands.
+  offersLZ4: "SELECT name FROM pg_settings WHERE name = 'default_toast_compression' AND source = 'default' AND 'lz4' = ANY (enumvals)",
   read: `SELECT data FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
   list: `SELECT name FROM ${table} WHERE prefix = $1 AND folder = $2`,
   folders: `SELECT DISTINCT folder FROM ${table} WHERE prefix = $1`,
@@ -64,7 +66,7 @@ export function postgresBucket(pool, options = {}) {
 
   /** @type {Promise<void> | undefined} */
   let prepared;
-  const whenPrepared = () => prepared ??= withTimeout(prepare(pool, sql)).catch((error) => {
+  const whenPrepared = () => prepared ??= withTimeout(prepare(pool, sql, runner)).catch((error) => {
     prepared = undefined;
     throw error;
   });
@@ -250,8 +252,8 @@ function adviceFor(error) {
   return "make sure that it runs, and check the address and the credentials";
 }
 
-/** @param {PostgresPool} pool @param {ReturnType<typeof statements>} sql */
-async function prepare(pool, sql) {
+/** @param {PostgresPool} pool @param {ReturnType<typeof statements>} sql @param {CallRunner} runner */
+async function prepare(pool, sql, runner) {
   const inspect = () => query(pool, sql.inspect + ON_PRIMARY).then(([row]) => row.state, (cause) => {
     if (cause instanceof SetupError) throw cause;
     throw new SetupError(`query the database: ${reason(cause)}; ${adviceFor(cause)}`, { cause });
@@ -272,6 +274,7 @@ async function prepare(pool, sql) {
     unlogged: `the table is unlogged, so a crash would empty it; run ${sql.setLogged}`,
   };
   if (state !== "ready") throw new SetupError(refusals[state]);
+  runner.usesLZ4 = await query(pool, sql.offersLZ4).then((rows) => rows.length > 0, () => false);
 }
 
 /** @param {Promise<void>} preparing @returns {Promise<void>} */
