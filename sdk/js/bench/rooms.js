@@ -15,6 +15,7 @@ import { parseArgs } from "node:util";
 import { BINARY, LONG_GRACE, startBinary, until } from "../test/node.js";
 import { joinColyseus, joinPlain, joinTyped } from "./rooms-clients.js";
 import { UNITS, VIEWERS } from "./rooms-shared.js";
+import { printTable, summarize } from "./tables.js";
 /** @import { Usage } from "./rooms-server.js" */
 
 /** @typedef {Awaited<ReturnType<typeof startServer>>} Server */
@@ -107,18 +108,6 @@ async function worldOf(server, kind) {
 
 /** @template Sample @param {string[]} labels @param {() => Promise<Sample>} measure @param {Row<Sample>} [baseline] @returns {Row<Sample>} */
 const rowOf = (labels, measure, baseline) => ({ labels, measure, baseline, samples: [] });
-
-/** Formats the median and the range of the values as "median (min–max)", with three significant digits. @param {number[]} values */
-function summarize(values) {
-  const sorted = values.toSorted((a, b) => a - b), show = (/** @type {number} */ value) => value.toLocaleString("en", { maximumSignificantDigits: 3 });
-  return `${show(sorted[sorted.length >> 1])} (${show(sorted[0])}–${show(sorted[sorted.length - 1])})`;
-}
-
-/** @param {string[]} head @param {string[][]} lines */
-function printTable(head, lines) {
-  const format = (/** @type {string[]} */ cells) => `| ${cells.join(" | ")} |`;
-  console.log([format(head), "|---".repeat(head.length) + "|", ...lines.map(format), ""].join("\n"));
-}
 
 /** @type {Row<Speed>[]} */
 const callRows = [];
