@@ -7,8 +7,20 @@ bench-js: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compa
 	node $(JS)/bench/echo.js 1 1
 	node $(JS)/bench/echo.js 100 8
 
-bench-rooms: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare typed rooms with plain handlers and Colyseus
+bench-rooms: $(if $(DURABLE),,bench-rooms-plain) ## run the next two; with DURABLE, only the second: make bench-rooms DURABLE="--rows 4x1MB"
+	@$(MAKE) bench-rooms-durable
+
+bench-rooms-plain: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare typed rooms with plain handlers and Colyseus
 	node $(JS)/bench/rooms.js
+
+# Rivet needs Node 22 or later, so an older Node gives way to the pinned one.
+DURABLE_NODE = $(shell node -e 'process.exit(+(parseInt(process.versions.node) < 22))' && echo node || echo $(RUNTIMES)/node)
+
+# Rivet has fixed ports and telemetry, so the benchmark gets a network namespace with only loopback.
+bench-rooms-durable: build $(JS_TOOLS) $(JS)/bench/durable/node_modules/.package-lock.json ## compare durable calls with workerd and Rivet, and measure large rooms (needs root, installs PostgreSQL)
+	@$(INSTALL_POSTGRES)
+	@command -v $(DURABLE_NODE) >/dev/null || $(MAKE) $(RUNTIMES)
+	unshare --net sh -c 'ip link set lo up && exec "$$@"' - $(DURABLE_NODE) $(JS)/bench/durable/main.js $(DURABLE)
 
 bench-docs: build-bench ## run further benchmarks of docs/reference/performance.md, beside bench-peers; needs an idle machine
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr

@@ -1,0 +1,76 @@
+// The backend of the Trunkline targets. Its argument is a BackendConfig as JSON, and it responds to each message with a Report.
+
+import { openPostgresPool, postgresBucket } from "@trunkline/backend";
+import { z } from "zod";
+import { allowPeeks, createAndPeek } from "../../backend/store/peek.js";
+import { Room, call, serve } from "../../rooms/server/rooms.js";
+import { importPeer } from "./import-peer.js";
+import { ITEM_SIZE, hit, newItems } from "./workload.js";
+/** @import { Bucket, Options } from "@trunkline/backend" */
+/** @import { State } from "./workload.js" */
+
+/** @typedef {{ database: string, incremental: boolean, items: number, options: Partial<Options> }} BackendConfig */
+/** The number of calls and of bytes written so far. @typedef {{ calls: number, bytes: number }} Totals */
+/**
+ * @typedef {object} Report
+ * @property {number} rooms the number of loaded rooms
+ * @property {number} memory heap and external bytes, after a garbage collection if the message was "collect"
+ * @property {{ count: number, first?: Totals, last?: Totals }} fullStates how many were written, and the totals after two of them
+ * @property {boolean} wroteDelta whether the last commit was a delta
+ */
+
+/** @type {BackendConfig} */
+const { database, incremental, items, options } = JSON.parse(process.argv[2]);
+const totals = { calls: 0, bytes: 0 };
+/** @type {Report["fullStates"]} */
+const fullStates = { count: 0 };
+let wroteDelta = false;
+
+class Game extends Room {
+  static incremental = incremental;
+  /** It starts empty, because a load would otherwise pay for a large initial state that it discards. @type {State} */
+  state = { count: 0, items: [] };
+  view() { return { count: this.state.count }; }
+  fill = call(z.int(), (length) => void (this.state.items = newItems(length)));
+  hit = call(z.int(), (id) => {
+    totals.calls++;
+    return hit(this.state, id);
+  });
+}
+
+/** @param {Buffer} data */
+function countWrite(data) {
+  totals.bytes += data.length;
+  if (data.length > items * ITEM_SIZE / 2) {
+    wroteDelta = false;
+    fullStates.count++;
+    fullStates.last = { ...totals };
+    fullStates.first ??= fullStates.last;
+  } else if (data.toString("latin1", 0, 4) === "TRS3") {
+    wroteDelta = true;
+  }
+}
+
+/** @param {Bucket} bucket @returns {Bucket} */
+function counting(bucket) {
+  /** @type {(folder: string, name: string, data: Buffer, other?: string) => ReturnType<typeof createAndPeek>} */
+  const create = (folder, name, data, other) => {
+    countWrite(data);
+    return createAndPeek(bucket, folder, name, data, other);
+  };
+  /** @type {Bucket} */
+  const wrapper = { ...bucket, create: async (folder, name, data) => (await create(folder, name, data)).created };
+  allowPeeks(wrapper, create); // without it, each commit would take a second statement
+  return wrapper;
+}
+
+const pool = openPostgresPool((await importPeer("pg")).default, database);
+const backend = serve({ game: Game }, { ...options, store: counting(postgresBucket(pool)) });
+await backend.ready;
+
+process.on("message", (message) => {
+  if (message === "collect") for (let i = 0; i < 2; i++) globalThis.gc?.(); // the second run frees the first one's buffers
+  const { heapUsed, external } = process.memoryUsage();
+  process.send?.({ rooms: backend.rooms.length, memory: heapUsed + external, fullStates, wroteDelta });
+});
+console.log("serving");
