@@ -13,8 +13,8 @@ export function isRecord(value) {
 /** @param {unknown} value @returns {value is object} */
 export const isContainer = (value) => Array.isArray(value) || isRecord(value);
 
-/** Copies an array before a loop. V8 copies a frozen array much faster than it reads one item by item. @param {unknown[]} array */
-export const thaw = (array) => Array.from(array);
+/** Copies a frozen array before a loop, which V8 does much faster than it reads one item by item. @param {unknown[]} array */
+export const thaw = (array) => Object.isFrozen(array) ? Array.from(array) : array;
 
 /** @param {unknown} value */
 const isPrimitive = (value) => value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);

@@ -51,6 +51,7 @@ export declare const asBuffer: (bytes: Uint8Array) => Buffer;
  */
 export declare class CallRunner {
     #private;
+    usesLZ4: boolean;
     /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
     constructor(table: string, query: (text: string, ...values: unknown[]) => Promise<any[]>);
     /**

@@ -2,7 +2,7 @@
 export declare function isRecord(value: any): value is Record<string, any>;
 /** @param {unknown} value @returns {value is object} */
 export declare const isContainer: (value: unknown) => value is object;
-/** Copies an array before a loop. V8 copies a frozen array much faster than it reads one item by item. @param {unknown[]} array */
+/** Copies a frozen array before a loop, which V8 does much faster than it reads one item by item. @param {unknown[]} array */
 export declare const thaw: (array: unknown[]) => unknown[];
 /** Formats one step of a path. @param {string | number} key */
 export declare const step: (key: string | number) => string;
