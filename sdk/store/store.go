@@ -62,13 +62,14 @@ type Writer struct {
 	next     uint64 // number of the next record
 	current  uint64 // number of the newest state, or 0
 	previous uint64 // number of the state before current, or 0
-	base     uint64 // number of the base of the state that Open loaded, or 0
-	based    uint64 // number of that state
 	pending  []byte // the record that a failed Create may have written as next
 	nameFile string // the file with the room's name, or empty
 	name     string // its content, or empty
 	marker   string // the file that marks the room as saved, or empty
 	deletion deletion
+
+	loaded     uint64 // number of the state that Open loaded
+	loadedBase uint64 // its base if it is a delta, or 0
 
 	inherited Remains // of a deleted room; they pass from seal to seal until the next commit
 }
@@ -147,9 +148,9 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	}
 
 	// A writer's own seal must be gone before the seal that has taken its next number, so the order matters.
-	w.base, w.based = loaded.delta.base, w.current
+	w.loaded, w.loadedBase = w.current, loaded.delta.base
 	for _, number := range older {
-		if number == w.current || number == w.base {
+		if number == w.current || number == w.loadedBase {
 			continue
 		}
 		if err := w.bucket.Delete(ctx, w.folder, recordName(number)); err != nil {
@@ -245,8 +246,8 @@ func (w *Writer) createPending(ctx context.Context) error {
 			return err
 		}
 	}
-	if w.base > 0 && w.previous == w.based { // this writer's own states are all full
-		if err := w.bucket.Delete(ctx, w.folder, recordName(w.base)); err != nil {
+	if w.loadedBase > 0 && w.previous == w.loaded { // this writer's own states are all full
+		if err := w.bucket.Delete(ctx, w.folder, recordName(w.loadedBase)); err != nil {
 			return err
 		}
 	}

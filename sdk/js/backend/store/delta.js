@@ -20,7 +20,7 @@ import { Rope, StepBuilder, chunksOf, piecesOf, rebase } from "./rope.js";
 /** A step's two lengths and its offset. */
 const STEP_SIZE = 12;
 const EMPTY_DELTA_SIZE = HEADER_SIZE + 8 + 2 * CHECKSUM_SIZE;
-/** The header and the number of handled messages change often, unlike the oldest of those messages, which follow. */
+/** The header and the handled list's count change on most commits, so matching against the base starts after them. */
 const VOLATILE_SIZE = HEADER_SIZE + 4;
 
 /** Encodes one writer's states, each either in full or as a delta. Each record must be stored before the next is encoded. */

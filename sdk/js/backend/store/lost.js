@@ -32,7 +32,7 @@ export async function checkState(bucket, folder, files, newest) {
 }
 
 /**
- * Call it when a delta's base is missing. It throws unless a later record explains that, and the caller then starts over.
+ * Throws if a delta's missing base is lost. If a later record explains its absence, it returns undefined, and the caller starts over.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} newest the highest record number that the caller knows
  */
 export async function checkBase(bucket, folder, newest) {

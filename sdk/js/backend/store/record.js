@@ -214,7 +214,7 @@ export function decodeRecord(data, folder) {
   return { kind: STATE, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state: {}, delta };
 }
 
-/** Is like `decodeRecord`, for a record without its checksum that is not a delta. @param {Buffer} body @param {string} folder @returns {StoredRecord | undefined} */
+/** Like `decodeRecord`, for a record without its checksum that is not a delta. @param {Buffer} body @param {string} folder @returns {StoredRecord | undefined} */
 export function decodeFull(body, folder) {
   const kind = body[4], magic = body.toString("latin1", 0, 4);
   if (magic !== MAGIC && magic !== MAGIC_SECTIONS) return;

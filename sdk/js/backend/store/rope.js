@@ -5,7 +5,7 @@
 
 const NO_BYTES = new Uint8Array();
 
-/** Keeps the pieces out of the public type. @type {(rope: Rope) => Pieces} */
+/** Returns a rope's pieces, which its public type hides. @type {(rope: Rope) => Pieces} */
 export let piecesOf;
 /** Makes a rope and its later edits refer to an equal copy of its bytes. @type {(rope: Rope, base: Uint8Array) => void} */
 export let rebase;
@@ -22,7 +22,8 @@ const whole = (base) => ({ base, steps: [{ bytes: NO_BYTES, start: 0, end: base.
 
 /**
  * Immutable content for incremental commits. If `save` returns an edit of the rope that it returned last, the commit writes only the
- * changes, and a full snapshot occasionally. `room.saved` and `readRoom` always have the whole content.
+ * changes, with an occasional full snapshot. Create it in `load` with `new Rope(room.saved)`, and keep the result of each `edit`.
+ * `room.saved` and `readRoom` always have the whole content.
  */
 export class Rope {
   #pieces;

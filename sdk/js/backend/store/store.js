@@ -103,7 +103,7 @@ export async function readRecord(bucket, folder, number) {
 }
 
 /**
- * Is like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
+ * Like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
  * meanwhile, and throws if the base is lost.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number
  * @param {number} newest the highest record number that the caller knows @returns {Promise<StoredRecord | undefined>}
@@ -365,15 +365,12 @@ export class Writer {
     if (!stored || !(peeked ?? await bucket.read(folder, this.#seal.name))?.equals(this.#seal.data)) throw new FencedError(folder);
     this.#numbers = { next: next + 1, current: { number: next, base }, previous: current };
     this.#pending = undefined;
-    if (previous.base && previous.base !== current.base) setTimeout(() => this.#deleteBase(previous.base), RETIRE_MS).unref();
+    if (previous.base && previous.base !== current.base) retire(bucket, folder, previous.base);
   }
+}
 
-  /** @param {number} number */
-  async #deleteBase(number) {
-    try {
-      await this.#bucket.delete(this.#folder, recordName(number));
-    } catch {
-      // the next opener deletes it
-    }
-  }
+/** Deletes a replaced base after RETIRE_MS. If that fails, the next opener deletes it. @param {Bucket} bucket @param {string} folder @param {number} number */
+function retire(bucket, folder, number) {
+  const remove = async () => bucket.delete(folder, recordName(number));
+  setTimeout(() => remove().catch(() => {}), RETIRE_MS).unref();
 }

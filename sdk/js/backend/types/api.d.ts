@@ -176,7 +176,7 @@ export declare class Session<SessionData = any> {
         unreliable?: boolean;
     }): boolean;
     /**
-     * Leaves the client out of the room's commits until its next message. A stored room otherwise lists each past client's last message, to
+     * Omits the client's last message number from the room's commits until its next message. A stored room otherwise keeps that number, to
      * detect a resend. Call it while handling a message that is harmless to repeat, and that the client sent when its `buffered` was 0.
      * It has no effect within 10 minutes of a reconnect, because the previous connection may still deliver a duplicate.
      */

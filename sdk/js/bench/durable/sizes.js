@@ -1,7 +1,6 @@
 // Measures one large room on PostgreSQL: the bytes written per change, call latency, load time and memory.
 
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { printTable, quantile, show, summarize } from "../tables.js";
 import { Caller, orTimeout } from "./caller.js";
 import { withProcesses } from "./processes.js";
@@ -16,8 +15,6 @@ import { startTrunkline } from "./trunkline.js";
 export const SIZES = [{ name: "1MB", label: "1 MB", items: 10_000 }, { name: "10MB", label: "10 MB", items: 100_000 }];
 const QUICK_RELEASE = { rejoinWait: 100, releaseAfter: 200 };
 const BURST_MS = 250;
-/** Exceeds the time for which the timer that deletes a replaced base keeps an unloaded room's writer in memory. */
-const SETTLE_MS = 2500;
 
 /** One room, which its only client loads and unloads. */
 class LargeRoom {
@@ -84,7 +81,6 @@ async function measureRoom(processes, items, incremental, { binary, warmup, size
 
   const loaded = await server.ask("collect");
   await room.unload();
-  await sleep(SETTLE_MS);
   return { ...changes, loadTimes, memory: loaded.memory - (await server.ask("collect")).memory };
 }
 

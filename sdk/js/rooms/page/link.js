@@ -22,7 +22,7 @@ const CLOSE_MS = 5000;
 const ENVELOPE = 240;
 /** A page confirms its replies with its next call, when it closes, or after IDLE_MS. It confirms a message over LARGE_MESSAGE immediately. */
 const IDLE_MS = 2000, LARGE_MESSAGE = 1024;
-/** A confirmation waits briefly for the last acknowledgement, which a node may delay by 50 ms. */
+/** A confirmation waits up to 1 s for the last acknowledgement, so that it can set `acked`. */
 const ACK_POLL_MS = 10, MAX_ACK_POLLS = 100;
 
 /** A page's side of one session in a typed room. It sends calls, matches their replies, patches the view, and passes on events. */
@@ -39,6 +39,8 @@ export class Link {
   #lastNumber = 0;
   /** The last number that `#confirm` has confirmed. */
   #confirmed = 0;
+  /** Whether the session is closing, and so rejects messages. */
+  #hasLeft = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #idleTimer;
   /** Distinguishes the room from deleted ones of the same name. It is undefined until the room has answered. @type {string | undefined} */
@@ -175,13 +177,14 @@ export class Link {
 
     this.end(1000, "");
     if (this.#mayConfirm) await this.#confirm();
-    this.#confirmed = Infinity; // a closing session rejects messages
+    this.#hasLeft = true;
     await this.#connection?.close();
   }
 
   /** A page that has no view yet may be waiting for `create`, and each message would extend that wait. */
   get #mayConfirm() {
-    return this.#connection?.status === "connected" && this.snapshot.state !== undefined && !this.#calls.length && this.#confirmed < this.#lastNumber;
+    const canSend = this.#connection?.status === "connected" && !this.#hasLeft;
+    return canSend && this.snapshot.state !== undefined && !this.#calls.length && this.#confirmed < this.#lastNumber;
   }
 
   /** Lets the room drop the page's replies from its record, and also the page's last message number once no resend is possible. */
@@ -192,7 +195,7 @@ export class Link {
     }
     if (!this.#mayConfirm) return;
     this.#confirmed = this.#lastNumber;
-    connection.send(JSON.stringify({ page: this.#page, life: this.#life, settled: this.#confirmed, acked: !connection.buffered || undefined }));
+    connection.send(this.#envelope({ settled: this.#confirmed, acked: !connection.buffered || undefined }));
   }
 
   /** @param {unknown} view @param {Down["patches"] & {}} patches */
@@ -258,8 +261,13 @@ export class Link {
   /** @param {Pick<Up, "n" | "settled">} numbers @param {string} [call] is merged as text, so that a large input is serialized only once */
   #send(numbers, call) {
     if (this.snapshot.status === "closed") return;
-    const envelope = JSON.stringify({ page: this.#page, life: this.#life, ...numbers });
+    const envelope = this.#envelope(numbers);
     this.#connection?.send(call ? `${envelope.slice(0, -1)},${call.slice(1)}` : envelope);
+  }
+
+  /** @param {Pick<Up, "n" | "settled" | "acked">} fields */
+  #envelope(fields) {
+    return JSON.stringify({ page: this.#page, life: this.#life, ...fields });
   }
 
   /** @param {Partial<Snapshot>} changes */

@@ -10,7 +10,7 @@ export type RecordHead = {
  */
 export declare function checkState(bucket: ReadOnlyBucket, folder: string, files: string[], newest?: RecordHead): Promise<boolean>;
 /**
- * Call it when a delta's base is missing. It throws unless a later record explains that, and the caller then starts over.
+ * Throws if a delta's missing base is lost. If a later record explains its absence, it returns undefined, and the caller starts over.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} newest the highest record number that the caller knows
  */
 export declare function checkBase(bucket: ReadOnlyBucket, folder: string, newest: number): Promise<undefined>;

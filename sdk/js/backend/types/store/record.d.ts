@@ -64,5 +64,5 @@ export declare const encodeRecord: (kind: number, epoch: bigint, base: number, s
  * @param {Buffer} data @param {string} folder @returns {StoredRecord | undefined}
  */
 export declare function decodeRecord(data: Buffer, folder: string): StoredRecord | undefined;
-/** Is like `decodeRecord`, for a record without its checksum that is not a delta. @param {Buffer} body @param {string} folder @returns {StoredRecord | undefined} */
+/** Like `decodeRecord`, for a record without its checksum that is not a delta. @param {Buffer} body @param {string} folder @returns {StoredRecord | undefined} */
 export declare function decodeFull(body: Buffer, folder: string): StoredRecord | undefined;

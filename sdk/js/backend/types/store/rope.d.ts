@@ -8,13 +8,14 @@ export type Pieces = {
     steps: Step[];
     ends: number[];
 };
-/** Keeps the pieces out of the public type. @type {(rope: Rope) => Pieces} */
+/** Returns a rope's pieces, which its public type hides. @type {(rope: Rope) => Pieces} */
 export declare let piecesOf: (rope: Rope) => Pieces;
 /** Makes a rope and its later edits refer to an equal copy of its bytes. @type {(rope: Rope, base: Uint8Array) => void} */
 export declare let rebase: (rope: Rope, base: Uint8Array) => void;
 /**
  * Immutable content for incremental commits. If `save` returns an edit of the rope that it returned last, the commit writes only the
- * changes, and a full snapshot occasionally. `room.saved` and `readRoom` always have the whole content.
+ * changes, with an occasional full snapshot. Create it in `load` with `new Rope(room.saved)`, and keep the result of each `edit`.
+ * `room.saved` and `readRoom` always have the whole content.
  */
 export declare class Rope {
     #private;

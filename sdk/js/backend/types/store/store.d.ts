@@ -144,7 +144,7 @@ export declare function folderName(room: string): string;
 /** Returns a record unless it is missing. It does not expand a delta. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
 export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number): Promise<StoredRecord | undefined>;
 /**
- * Is like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
+ * Like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
  * meanwhile, and throws if the base is lost.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number
  * @param {number} newest the highest record number that the caller knows @returns {Promise<StoredRecord | undefined>}
