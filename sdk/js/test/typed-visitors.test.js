@@ -63,10 +63,21 @@ for (const [when, flags, elapsed, kept] of [["on its first connection", 0, 0, 0]
   });
 }
 
+test("a confirmation that a later call has overtaken keeps the client in the record", async (t) => {
+  const app = new App(t, node), store = memoryBucket();
+  await app.serve(handlersOf({ lobby: class extends Room { news = call(() => 1); } }), { store }).ready;
+  const [late, other] = ["late", "other"].map((user) => app.connect("lobby", { user }));
+  for (const message of [{ n: 1, settled: 0 }, { n: 2, settled: 1, call: "news" }, { settled: 1, acked: true }]) late.send(JSON.stringify({ page: "a", ...message }));
+  await until(() => !late.buffered);
+  other.send(JSON.stringify({ page: "b", n: 1, settled: 0 }));
+  await until(() => !other.buffered);
+  assert.deepEqual((await lastCommit(store, "lobby")).handled.map(({ client }) => client.slice(32)), ["late", "other"]);
+});
+
 /** Returns a link whose call has just been answered, and a function that lets time pass and returns the confirmations so far. */
 async function answeredLink(t, buffered) {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const sent = [], connection = { status: "connected", buffered, send: (text) => sent.push(JSON.parse(text)), async close() {} };
+  const sent = [], connection = { status: "connected", buffered, send: (text, how) => sent.push({ ...JSON.parse(text), ...how }), async close() {} };
   const link = new Link(() => connection, {}), receive = (message) => link.receive(JSON.stringify(message));
   link.open();
   link.noteConnection(true, undefined);
@@ -81,6 +92,7 @@ async function answeredLink(t, buffered) {
       t.mock.timers.tick(10);
     }
     await new Promise(setImmediate);
+    assert(sent.every(({ n, unreliable }) => !n === Boolean(unreliable)), "`close` would wait for a reliable confirmation");
     return sent.filter(({ n }) => !n).map(({ settled, acked }) => [settled, acked]);
   }
   return { link, connection, after };

@@ -177,7 +177,7 @@ export declare class Session<SessionData = any> {
     }): boolean;
     /**
      * Omits the client's last message number from the room's commits until its next message. A stored room otherwise keeps that number, to
-     * detect a resend. Call it while handling a message that is harmless to repeat, and that the client sent when its `buffered` was 0.
+     * detect a resend. Call it only when the client reports that its `buffered` was 0 after the last message that the room has handled.
      * It has no effect within 10 minutes of a reconnect, because the previous connection may still deliver a duplicate.
      */
     markAcknowledged(): void;

@@ -8,7 +8,7 @@ import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
 
 /**
  * A session in a room, which sends reliable messages.
- * @typedef {{ send(text: string): unknown, close(): Promise<void>, status?: string, buffered?: number }} Connection
+ * @typedef {{ send(text: string, how?: { unreliable: boolean }): unknown, close(): Promise<void>, status?: string, buffered?: number }} Connection
  */
 /** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
 /** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
@@ -187,7 +187,10 @@ export class Link {
     return canSend && this.snapshot.state !== undefined && !this.#calls.length && this.#confirmed < this.#lastNumber;
   }
 
-  /** Lets the room drop the page's replies from its record, and also the page's last message number once no resend is possible. */
+  /**
+   * Lets the room drop the page's replies from its record, and also the page's last message number once no resend is possible. The
+   * message is unreliable, so that `close` never waits for it.
+   */
   async #confirm() {
     const connection = /** @type {Connection} */ (this.#connection);
     for (let polls = 0; this.#mayConfirm && connection.buffered && polls < MAX_ACK_POLLS; polls++) {
@@ -195,7 +198,7 @@ export class Link {
     }
     if (!this.#mayConfirm) return;
     this.#confirmed = this.#lastNumber;
-    connection.send(this.#envelope({ settled: this.#confirmed, acked: !connection.buffered || undefined }));
+    connection.send(this.#envelope({ settled: this.#confirmed, acked: !connection.buffered || undefined }), { unreliable: true });
   }
 
   /** @param {unknown} view @param {Down["patches"] & {}} patches */

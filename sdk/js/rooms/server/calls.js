@@ -21,6 +21,8 @@ const PAGE = /^[\w-]{1,40}$/;
 let last = /** @type {{ data: Buffer, message: Up, hasSafeInput: boolean } | undefined} */ (undefined);
 /** The replies to unsaved calls, which a page misses while it waits for a sync. @type {WeakMap<Session, Replies>} */
 const unsavedReplies = new WeakMap();
+/** The number of each session's last call or sync. An unreliable confirmation of an earlier one is outdated. @type {WeakMap<Session, number>} */
+const lastNumbers = new WeakMap();
 
 /** Reports whether a message is an unsaved call, or a confirmation, whose effect can wait for any later commit. @param {Host} host @param {Buffer} data */
 export function needsNoCommit(host, data) {
@@ -63,7 +65,8 @@ async function handleMessage(host, session, { page, n, settled, acked, call, inp
   const { replies } = host.record, { user } = session;
   replies.confirm(user, page, settled);
   unsavedReplies.get(session)?.confirm(user, page, settled);
-  if (n === undefined) return acked === true ? session.markAcknowledged() : undefined;
+  if (n === undefined) return acked === true && settled === lastNumbers.get(session) ? session.markAcknowledged() : undefined;
+  lastNumbers.set(session, n);
   if (call === undefined) {
     return host.publish({ session, sync: n, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
   }

@@ -1,7 +1,9 @@
 import type { WaitReason } from "@trunkline/client";
 import type { Snapshot } from "../shared/types.js";
 export type Connection = {
-    send(text: string): unknown;
+    send(text: string, how?: {
+        unreliable: boolean;
+    }): unknown;
     close(): Promise<void>;
     status?: string;
     buffered?: number;
