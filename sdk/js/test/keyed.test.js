@@ -86,7 +86,7 @@ test("the golden record is read and written unchanged, and a newer one is refuse
   const { status, headers, body } = await ask("POST", "/add?n=1", key("k1", { body: "{}", frame: { epoch: 8n } }));
   assert.deepEqual([status, headers[0], body], [201, "A: b", "ok"]);
 
-  for (const [at, value, error] of [[3, 0x33, /newer SDK/], [30, 6, /newer SDK/], [30, 2, /damaged/], [29, 2, /damaged/], [31, 1, /damaged/]]) {
+  for (const [at, value, error] of [[3, 0x34, /newer SDK/], [30, 6, /newer SDK/], [30, 2, /damaged/], [29, 2, /damaged/], [31, 1, /damaged/]]) {
     const start = Buffer.from(GOLDEN.subarray(0, -32)).fill(value, at, at + 1);
     const changed = filesWith(Buffer.concat([start, createHash("sha256").update(start).digest()]));
     await assert.rejects(openStore(memoryBucket(changed), "2", 8n), error);
