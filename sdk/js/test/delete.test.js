@@ -10,6 +10,7 @@ import { START, World } from "./alarms.js";
 import { ANONYMOUS } from "./http.js";
 import { memoryBucket, until } from "./node.js";
 import { open, startRouter } from "./router.js";
+import { hooked, ropes, unpadded } from "./stores.js";
 
 const named = (text) => ({ content: Buffer.from(text), name: "match" });
 const closeCode = ({ frames }) => frames.find(({ type, channel }) => type === CLOSE && channel === 1)?.code;
@@ -29,27 +30,37 @@ test("a deleted room leaves only a tombstone, and starts empty", async (t) => {
   }
 });
 
-test("a deletion that stops at any step leaves the whole room or none, and spares its successor", async () => {
-  for (let stopAt = 0, finished = false; !finished; stopAt++) {
-    const files = new Map(), bucket = memoryBucket(files);
-    let left = Infinity, resume, onStop;
-    const stopping = Object.fromEntries(Object.entries(bucket).map(([name, operation]) => [name, async (...args) => {
-      if (left-- === 0) await new Promise((resolve) => onStop(resume = resolve));
-      return operation(...args);
-    }]));
-    const { writer } = await openStore(stopping, "5", 1n), stopped = new Promise((resolve) => onStop = resolve);
-    for (const text of ["a", "b"]) await writer.commit(named(text));
-    left = stopAt;
-    const deletion = writer.delete().catch((error) => assert.ok(error instanceof FencedError, error));
-    await Promise.race([stopped, deletion]);
-    const { writer: successor, state } = await openStore(bucket, "5", 2n);
-    assert.ok(state.content ? `${state.content} ${state.name}` === "b match" : !state.name, `step ${stopAt}`);
-    await successor.commit(named("c"));
-    finished = !resume;
-    resume?.();
-    await deletion;
-    const { content, name } = (await openStore(bucket, "5", 3n)).state;
-    assert.equal(`${content} ${name}`, "c match", `step ${stopAt}`);
+/** Pauses a deletion before one of its calls while a successor commits. It reports whether the deletion had that many calls. */
+async function stopDeletion(t, stopAt, commits, newEncoder) {
+  const bucket = memoryBucket();
+  let left = Infinity, resume, onStop;
+  const stopping = hooked(bucket, () => left-- === 0 && new Promise((resolve) => onStop(resume = resolve)));
+  async function commit(writer, last) {
+    const encode = newEncoder();
+    for (const text of [..."a".repeat(commits - 1), last]) await writer.commit({ content: encode(text), name: "match" });
+  }
+  const { writer } = await openStore(stopping, "5", 1n), stopped = new Promise((resolve) => onStop = resolve);
+  await commit(writer, "b");
+  left = stopAt;
+  const deletion = writer.delete().catch((error) => assert.ok(error instanceof FencedError, error));
+  await Promise.race([stopped, deletion]);
+  left = Infinity;
+  const { writer: successor, state } = await openStore(bucket, "5", 2n);
+  assert.ok(state.content ? `${unpadded(state.content)} ${state.name}` === "b match" : !state.name, `step ${stopAt}`);
+  await commit(successor, "c");
+  resume?.();
+  await deletion;
+  t.mock.timers.runAll(); // deletes the replaced bases
+  const { content, name } = (await openStore(bucket, "5", 3n)).state;
+  assert.equal(`${unpadded(content)} ${name}`, "c match", `step ${stopAt}`);
+  return Boolean(resume);
+}
+
+test("a deletion that stops at any step leaves the whole room or none, and spares its successor", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  for (let stopAt = 0; await stopDeletion(t, stopAt, 2, () => Buffer.from);) stopAt++;
+  for (let commits = 1; commits < 12; commits++) { // covers each phase of two compactions
+    for (let stopAt = 0; await stopDeletion(t, stopAt, commits, ropes);) stopAt++;
   }
 });
 

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FencedError, openStore, readRoom } from "../backend/backend.js";
+import { PADDING, ropes, unpadded } from "./stores.js";
 /** @import { Bucket } from "../backend/backend.js" */
 
 /** Returns a bucket with one folder. @returns {Bucket} */
@@ -34,6 +35,21 @@ test("readRoom keeps up with a fast writer", async () => {
       for (let i = 0; i < commitsPerCall; i++) await writer.commit({ content: Buffer.from(String(++count)) });
     }), "1");
     assert.ok(Number(room?.content) >= commitsPerCall);
+  }
+});
+
+test("a distant readRoom keeps up with a fast writer that compacts often", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  for (const commitsPerCall of [1, 2, 3, 4, 5, 50]) {
+    const bucket = memoryBucket(), { writer } = await openStore(bucket, "1", 1n), encode = ropes();
+    let count = 0;
+    const room = await readRoom(interrupted(bucket, async () => {
+      for (let i = 0; i < commitsPerCall; i++) {
+        await writer.commit({ content: encode(String(++count)) });
+        t.mock.timers.tick(300 / commitsPerCall);
+      }
+    }), "1");
+    assert.ok(String(room?.content).startsWith(PADDING) && Number(unpadded(room?.content)) >= commitsPerCall);
   }
 });
 

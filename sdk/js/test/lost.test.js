@@ -6,7 +6,7 @@ import { RoomWriter } from "../backend/commit/room-writer.js";
 import { SEAL, STATE, encodeRecord } from "../backend/store/record.js";
 import { isStored } from "../backend/store/store.js";
 import { memoryBucket } from "./node.js";
-import { hooked } from "./stores.js";
+import { hooked, ropes, unpadded } from "./stores.js";
 
 const LOST = /state is lost.*trunkline store discard 5 /;
 const RECORDS = {
@@ -25,16 +25,20 @@ for (const { what, files, lost } of JSON.parse(readFileSync(new URL("../../store
 
 // A tool such as rsync lists a folder at one step, and copies those of the files that still exist at a later step. If both steps are the
 // same, the copy is what a crash leaves.
-for (const name of [undefined, "match"]) test(`a file-level copy never starts a saved room ${name ? "with" : "without"} a name empty`, async () => {
+const COPIED_ROOMS = [["without a name"], ["with a name", "match"], ["with deltas", "match", true]];
+for (const [what, name, isIncremental] of COPIED_ROOMS) test(`a file-level copy never starts a saved room ${what} empty`, async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const perOpen = isIncremental ? 7 : 3, encode = isIncremental ? ropes() : Buffer.from;
   const files = new Map(), steps = [];
   let savedIn = 0; // the life of the room whose first commit has returned
   const bucket = hooked(memoryBucket(files), (operation) => /create|delete/.test(operation) && steps.push({ files: new Map(files), savedIn }));
   for (const life of [1, 2]) {
     let writer;
-    for (let commits = 0; commits < 9; commits++) {
-      if (commits % 3 === 0) ({ writer } = await openStore(bucket, "5", 1n));
-      await writer.commit({ name, content: Buffer.from("saved") });
+    for (let commits = 0; commits < 3 * perOpen; commits++) {
+      if (commits % perOpen === 0) ({ writer } = await openStore(bucket, "5", 1n));
+      await writer.commit({ name, content: encode("saved") });
       savedIn = life;
+      t.mock.timers.runAll(); // deletes the replaced bases
     }
     savedIn = 0;
     await writer.delete();
@@ -45,7 +49,7 @@ for (const name of [undefined, "match"]) test(`a file-level copy never starts a 
       const copy = memoryBucket(new Map([...read.files].filter(([file]) => listed.files.has(file))));
       const { state, error } = await openStore(copy, "5", 2n).catch((error) => ({ error }));
       if (error) assert.ok(read !== listed && LOST.test(error.message), error);
-      else assert.ok(state.content || !listed.savedIn || listed.savedIn !== read.savedIn, `step ${i} starts empty`);
+      else assert.ok(state.content ? unpadded(state.content) === "saved" : !listed.savedIn || listed.savedIn !== read.savedIn, `step ${i} starts empty`);
     }
   }
 });

@@ -5,61 +5,110 @@ import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { FencedError, directoryBucket, openStore, s3Bucket } from "../backend/backend.js";
+import { FencedError, directoryBucket, openStore, readRoom, s3Bucket } from "../backend/backend.js";
 import { sign } from "../backend/store/s3-credentials.js";
 import { checkStore } from "../backend/store/store.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
 import { App, LONG_GRACE, memoryBucket, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";
-import { appending, stored } from "./stores.js";
+import { PADDING, appending, isDelta, ropes, stored, unpadded } from "./stores.js";
 
 const node = await startNode(LONG_GRACE);
 const root = mkdtempSync(join(tmpdir(), "trunkline-store-"));
 after(() => rmSync(root, { recursive: true }));
 const newDirectory = () => directoryBucket(mkdtempSync(join(root, "app-")));
 
-/** Runs eight backends of one room, three at a time, and pauses them before each operation. It returns the number of hand-overs. */
-async function race(random) {
-  const bucket = memoryBucket(), confirmed = [], timeout = new Error("timeout");
-  let epoch = 1n, opened = 0n, opens = 0, started = 0;
-  const paused = [];
-  let running = 3;
+/**
+ * Returns a bucket that pauses its callers at random, and resumes one when all are paused. Some of its creates time out, before or after the write.
+ * @param {(ms: number) => void} [tick] advances the timers that delete replaced bases
+ */
+function racingBucket(bucket, random, callers, tick) {
+  const paused = [], timeout = new Error("timeout");
+  let running = callers, isTicking = false;
   const resumeOne = () => paused.length === running && paused.splice(random(paused.length || 1), 1)[0]?.();
   const pause = () => random(6) ? undefined : new Promise((resolve) => (paused.push(resolve), resumeOne()));
   const pausing = Object.fromEntries(Object.entries(bucket).map(([name, operation]) => [name, async (...args) => {
+    if (isTicking) return operation(...args); // a timer is not one of the callers
     await pause();
+    if (tick && !random(8)) {
+      isTicking = true;
+      tick(random(4000));
+      isTicking = false;
+    }
     const fault = name === "create" ? random(20) : 2, result = fault === 0 || await operation(...args);
     if (fault < 2) throw timeout;
     return result;
   }]));
+  return { pausing, timeout, leave: () => (running--, resumeOne()) };
+}
+
+/**
+ * Runs eight backends of one room, three at a time, and returns the number of hand-overs. With `tick`, most backends commit ropes, and a
+ * tool reads the room meanwhile.
+ */
+async function race(random, bucket, tick) {
+  const { pausing, timeout, leave } = racingBucket(bucket, random, tick ? 4 : 3, tick), confirmed = [], seen = [], epochs = [];
+  let epoch = 1n, opened = 0n, opens = 0, finished = 0;
   const expected = (error) => assert(error === timeout || error instanceof FencedError, error);
   async function backend(id, epoch) {
+    epochs.push(epoch);
     const before = opened, { writer, state } = await openStore(pausing, "5", epoch).catch(expected) ?? {};
     if (!writer) return;
     assert(epoch >= before, "an earlier epoch opened the room");
     opens++;
     if (epoch > opened) opened = epoch;
-    for (let n = random(8), content = String(state.content ?? ""); n > 0; n--) {
+    const encode = tick && random(5) ? ropes() : Buffer.from;
+    for (let n = random(tick ? 16 : 8), content = unpadded(state.content); n > 0; n--) {
       const stale = opened > epoch;
-      if (!await writer.commit({ content: Buffer.from(content += id) }).then(() => true, expected)) continue;
+      if (!await writer.commit({ content: encode(content += id) }).then(() => true, expected)) continue;
       assert(!stale, "a stale commit succeeded");
       confirmed.push(content);
     }
   }
-  await Promise.all([0, 1, 2].map(async () => {
-    while (started < 8) await backend(started++, epoch += random(5) ? 1n : 0n);
-    running--;
-    resumeOne();
-  }));
-  const final = await stored(bucket);
+  async function runBackends() {
+    for (; epochs.length < 8; finished++) await backend(epochs.length, epoch += random(5) ? 1n : 0n);
+  }
+  async function read() {
+    while (finished < 8) {
+      const earlier = confirmed.at(-1) ?? "", room = await readRoom(pausing, "5"), content = unpadded(room?.content);
+      // The reader tells writers apart by their epochs, so it can return a fenced writer's state if two share one.
+      if (epochs.indexOf(room?.epoch) !== epochs.lastIndexOf(room?.epoch)) continue;
+      assert(content.startsWith(earlier), `the reader got ${content} after the commit ${earlier}`);
+      seen.push(content);
+    }
+  }
+  await Promise.all([runBackends, runBackends, runBackends, ...tick ? [read] : []].map((run) => run().then(leave)));
+  tick?.(60_000);
+  const final = unpadded(await stored(bucket));
   for (const content of confirmed) assert(final.startsWith(content), `the commit ${content} is missing from ${final}`);
+  for (const content of seen) assert(final.startsWith(content), `the reader got ${content}, which is missing from ${final}`);
   return Math.max(opens - 1, 0);
 }
 
+const HAND_OVERS = process.env.TRUNKLINE_SOAK ? 100_000 : 2000;
+const seededBelow = (seed) => (n) => (seed = seed * 48271 % 2147483647) % n;
+
 test("no stale commit succeeds while backends race", async () => {
-  let seed = 1;
-  const random = (n) => (seed = seed * 48271 % 2147483647) % n;
-  for (let count = 0; count < (process.env.TRUNKLINE_SOAK ? 100_000 : 2000);) count += await race(random);
+  const random = seededBelow(1);
+  for (let count = 0; count < HAND_OVERS;) count += await race(random, memoryBucket());
+});
+
+test("racing backends that compact often lose no commit, and a reader sees only lasting states", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const random = seededBelow(1);
+  let deltas = 0, compactions = 0;
+  for (let count = 0; count < HAND_OVERS / 2;) {
+    const bucket = memoryBucket();
+    let last;
+    async function create(folder, name, data) {
+      if (!await bucket.create(folder, name, data)) return false;
+      if (isDelta(data)) deltas++;
+      else if (data.includes(PADDING) && isDelta(last)) compactions++;
+      return Boolean(last = data);
+    }
+    count += await race(random, { ...bucket, create }, (ms) => t.mock.timers.tick(ms));
+  }
+  assert(deltas > HAND_OVERS && compactions > HAND_OVERS / 10, `only ${deltas} deltas and ${compactions} compactions`);
 });
 
 test("a damaged record and a bucket that overwrites are rejected", async () => {

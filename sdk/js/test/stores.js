@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { openStore } from "../backend/backend.js";
+import { Rope, openStore } from "../backend/backend.js";
 
 export const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -30,6 +30,17 @@ export function pool(connections, latency) {
 }
 
 export const stored = async (bucket) => String((await openStore(bucket, "5", 2n ** 64n - 1n)).state.content);
+
+/** At this size, a room with small changes compacts after about three deltas. */
+export const PADDING = ".".repeat(600);
+export const unpadded = (content) => String(content ?? "").replace(PADDING, "");
+export const isDelta = (data) => data.toString("latin1", 0, 4) === "TRS3";
+
+/** Returns a function that makes one writer's next content: the padding and a text, as an edit of the previous content. */
+export function ropes() {
+  let rope = new Rope(PADDING);
+  return (text) => rope = rope.edit([[0, PADDING.length], text]);
+}
 
 /** Handlers that append each message to the room's content. */
 export const appending = {
