@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { directoryBucket } from "../../backend/backend.js";
+import { expandDelta } from "../../backend/store/delta.js";
 import { STATE, decodeRecord } from "../../backend/store/record.js";
 import { Room, call, event, refuse, task } from "../../rooms/server/rooms.js";
 import { note, serveInFleet } from "./typed-process.js";
@@ -20,9 +21,15 @@ function withLuck(result) {
 
 const PLANS = [...Array(8).fill("plain"), "delayed", "timer", "flaky", "broken", "refusing"];
 const DELAY_MS = 300;
+/** Every third backend lacks the option, so rooms also change their format as they move. */
+const isIncremental = Number(process.env.BACKEND_NAME.split("-")[1]) % 3 !== 2;
+/** Just enough for deltas, so that compactions are frequent. */
+const PADDING = ".".repeat(8 << 10);
 
 class Dice extends Room {
+  static incremental = isIncremental;
   state = {
+    padding: PADDING,
     /** Each entry is [user, number of the call, token]. */
     log: [],
     /** The servers' calls as [name, token]. */
@@ -93,7 +100,8 @@ class OptimisticDice extends Dice {
 }
 
 class Ledger extends Room {
-  state = { tokens: [] };
+  static incremental = isIncremental;
+  state = { padding: PADDING, tokens: [] };
   record(token) {
     this.state.tokens.push(token);
   }
@@ -102,15 +110,17 @@ class Ledger extends Room {
 /** Enough time for all that the backend has sent to reach the pages. */
 const LAST_WORDS_MS = 50;
 const isOptimistic = process.env.OPTIMISTIC === "true", MAX_DELAY_MS = isOptimistic ? 60 : 10;
-const bucket = directoryBucket(process.env.STORE_DIR), lastCommits = new Map();
+const bucket = directoryBucket(process.env.STORE_DIR), lastCommits = new Map(), bases = new Map();
 let killAt;
 process.on("message", (moment) => killAt = moment);
 
 /** Counts the rolls, the calls with and without a key, the plain tasks' starts, and the tasks' results. */
 function countEffects(folder, data) {
   const record = decodeRecord(data, folder);
-  if (record?.kind !== STATE || !data.includes('"log":')) return [];
-  const { log, credits, started, ended } = JSON.parse(String(record.state.content)).state;
+  if (record?.kind !== STATE) return [];
+  const { content } = record.delta ? expandDelta(record.delta, bases.get(folder), folder) : record.state;
+  if (!content.includes('"log":')) return [];
+  const { log, credits, started, ended } = JSON.parse(String(content)).state;
   const keyed = credits.filter(([name]) => name.startsWith("keyed"));
   const lists = [log, keyed, started.filter(([, plan]) => plan === "plain"), ended.filter(([, outcome]) => outcome === "done")];
   return [...lists.map(({ length }) => length), credits.length - keyed.length];
@@ -128,13 +138,23 @@ async function pause(moment, folder, data) {
   if (dies) process.kill(process.pid, "SIGKILL");
 }
 
+/** Notes a commit's format, and keeps a full state for the deltas that follow it. */
+function noteCommit(folder, data) {
+  const record = decodeRecord(data, folder), last = lastCommits.get(folder);
+  lastCommits.set(folder, data);
+  if (record?.kind !== STATE) return;
+  if (!record.delta) bases.set(folder, data);
+  const followsDelta = last && decodeRecord(last, folder)?.delta;
+  note("store", record.delta ? "delta" : followsDelta ? "compaction" : isIncremental ? "full" : "plain");
+}
+
 const store = {
   ...bucket,
   async create(folder, name, data) {
     await pause("before", folder, data);
     const created = await bucket.create(folder, name, data);
     await pause("after", folder, data);
-    lastCommits.set(folder, data);
+    noteCommit(folder, data);
     return created;
   },
 };

@@ -76,6 +76,13 @@ async function checkServersAndTasks(t, fleet, servers) {
   assert.deepEqual(new Set(outcomes), new Set([...Object.values(OUTCOMES), "cancelled"]));
 }
 
+function checkFormats(t, fleet) {
+  const [deltas, compactions, plain] = ["delta", "compaction", "plain"].map((format) => fleet.journal("store", format).length);
+  const summary = `${deltas} deltas, ${compactions} compactions and ${plain} commits without the option`;
+  t.diagnostic(summary);
+  assert.ok(deltas >= 20 && compactions >= 5 && plain > 0, `only ${summary}`);
+}
+
 /** Plays through all faults, and checks every result, task and post. It returns each page with the stored log of its room. */
 async function playThroughFaults(t, { isOptimistic }) {
   const seed = process.env.TRUNKLINE_SEED ?? "1", random = seeded(seed);
@@ -118,6 +125,7 @@ async function playThroughFaults(t, { isOptimistic }) {
     assert.deepEqual((await fleet.stored(`ledger:${room}`)).state.tokens, tokensOf(log));
   }
   await checkServersAndTasks(t, fleet, servers);
+  checkFormats(t, fleet);
   return played;
 }
 
