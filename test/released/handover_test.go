@@ -78,6 +78,7 @@ type travelingRoom struct {
 // oldRelease has the programs of a release.
 type oldRelease struct {
 	checkout, trunkline  string
+	openRoom             string // testdata/openroom
 	goCounter, jsCounter counterProgram
 }
 
@@ -85,6 +86,7 @@ func buildOldRelease(t *testing.T, commit string) oldRelease {
 	testenv.NeedTools(t, "node")
 	old, isRealTime := testenv.CheckOut(t, commit), commit != "d778872b"
 	harness.Check(t, os.CopyFS(filepath.Join(old, "counter"), os.DirFS("testdata/counter")))
+	harness.Check(t, os.CopyFS(filepath.Join(old, "openroom"), os.DirFS("testdata/openroom")))
 	if commit == "d778872b" || commit == "40b94997" {
 		harness.Check(t, os.Remove(filepath.Join(old, "counter/posts.go")))
 	}
@@ -92,10 +94,11 @@ func buildOldRelease(t *testing.T, commit string) oldRelease {
 		harness.Check(t, os.Remove(filepath.Join(old, "counter/realtime.go")))
 	}
 	bin := t.TempDir()
-	run(t, old, "go", "build", "-trimpath", "-o", bin, "./counter", "./cmd/trunkline")
+	run(t, old, "go", "build", "-trimpath", "-o", bin, "./counter", "./openroom", "./cmd/trunkline")
 	return oldRelease{
 		checkout:  old,
 		trunkline: filepath.Join(bin, "trunkline"),
+		openRoom:  filepath.Join(bin, "openroom"),
 		goCounter: counterProgram{"old-go", isRealTime, []string{filepath.Join(bin, "counter")}},
 		jsCounter: counterProgram{"old-js", isRealTime, []string{"node", "testdata/counter.mjs", old}},
 	}
@@ -130,6 +133,7 @@ func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 				exchangePosts(t, old)
 				sendRegionalPosts(t, old)
 				passTypedRoom(t, old)
+				rejectDeltas(t, old)
 			}
 		})
 	}
