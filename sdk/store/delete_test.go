@@ -41,7 +41,7 @@ func TestDeleteLeavesOnlyATombstone(t *testing.T) {
 			t.Fatalf("the folder has %v (error %v)", files, err)
 		}
 		data, err := os.ReadFile(filepath.Join(folder, files[0].Name()))
-		if want := (record{kind: kindSeal, epoch: epoch, base: 0, state: State{Content: []byte("deleted")}}).encode(); err != nil || !bytes.Equal(data, want) {
+		if want := (record{kind: kindSeal, epoch: epoch, previous: 0, state: State{Content: []byte("deleted")}}).encode(); err != nil || !bytes.Equal(data, want) {
 			t.Errorf("the tombstone is %x (error %v)", data, err)
 		}
 		if _, _, err := Open(t.Context(), dir, math.MaxUint64, epoch-1); !errors.Is(err, ErrFenced) {

@@ -58,7 +58,7 @@ func withSteps(delta []byte, steps ...[]byte) []byte {
 }
 
 func TestGoldenDeltaIsExpandedAlsoBehindASeal(t *testing.T) {
-	bucket, full := bucketWithDelta(t), record{kind: kindState, epoch: 7, base: 2, state: expanded}.encode()
+	bucket, full := bucketWithDelta(t), record{kind: kindState, epoch: 7, previous: 2, state: expanded}.encode()
 	for range 3 {
 		room, err := ReadRoom(t.Context(), bucket, testRoom.String())
 		if err != nil || !bytes.Equal(room.Content, expanded.Content) || room.Kind != expanded.Kind {

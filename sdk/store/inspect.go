@@ -240,7 +240,7 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing
 		return storedRoom{}, err
 	}
 	room := storedRoom{Room: Room{Epoch: r.epoch}, number: number, record: r, file: file, marked: files.marked}
-	if r.kind == kindSeal && r.base == 0 {
+	if r.kind == kindSeal && r.previous == 0 {
 		// A seal without a base means that the room has no state. Only its content tells a deleted room from one without a commit.
 		room.Deleted = string(r.state.Content) == tombstoneContent
 		room.Name = r.state.Outbox.Name // a deleted room has a name and a kind only with unsent posts
@@ -250,8 +250,8 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing
 	}
 
 	if r.kind == kindSeal {
-		room.number = r.base
-		r, room.file, err = readExpanded(ctx, bucket, folder, r.base, number)
+		room.number = r.previous
+		r, room.file, err = readExpanded(ctx, bucket, folder, r.previous, number)
 		if err != nil {
 			return storedRoom{}, err
 		} else if r.kind != kindState {

@@ -55,8 +55,8 @@ func (l listing) lacksState(newest *record) bool {
 		return l.marked > 0 || l.nameFile != ""
 	case newest.kind == kindState:
 		return false
-	case newest.base > 0:
-		return !slices.Contains(l.numbers, newest.base)
+	case newest.previous > 0:
+		return !slices.Contains(l.numbers, newest.previous)
 	}
 	return l.marked > l.newest() // after a deletion, the newest record has a higher number than any marker
 }

@@ -24,7 +24,7 @@ func TestGoldenFoldersOpenUnlessTheirStateIsLost(t *testing.T) {
 	text, err := os.ReadFile("testdata/folders.json")
 	testenv.Check(t, errors.Join(err, json.Unmarshal(text, &folders)))
 	records := map[string]record{
-		"seal": {kind: kindSeal, epoch: 7}, "seal of 2": {kind: kindSeal, epoch: 7, base: 2}, "state": {kind: kindState, epoch: 7, state: sample},
+		"seal": {kind: kindSeal, epoch: 7}, "seal of 2": {kind: kindSeal, epoch: 7, previous: 2}, "state": {kind: kindState, epoch: 7, state: sample},
 		"tombstone": {kind: kindSeal, epoch: 7, state: State{Content: []byte(tombstoneContent)}},
 	}
 
@@ -126,7 +126,7 @@ func TestFileLevelCopyNeverStartsASavedRoomEmpty(t *testing.T) {
 
 func TestRoomOfAnOlderReleaseGetsAMarkerAtItsNextCommit(t *testing.T) {
 	bucket := new(membucket.Bucket)
-	overwrite(t, bucket, recordName(2), record{kind: kindState, epoch: 1, base: 0, state: sample}.encode())
+	overwrite(t, bucket, recordName(2), record{kind: kindState, epoch: 1, previous: 0, state: sample}.encode())
 	w, _ := open(t, bucket, 2)
 	testenv.Check(t, w.Commit(t.Context(), sample))
 	if data, exists := filesOf(t, bucket)["saved-0000000000000004"]; !exists || data != "" {

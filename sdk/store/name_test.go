@@ -39,7 +39,7 @@ func TestNameLeavesTheRecordsUnchanged(t *testing.T) {
 	w, _ := open(t, bucket, 1)
 	testenv.Check(t, w.Commit(t.Context(), named))
 	files := filesOf(t, bucket)
-	if files[recordName(2)] != string(record{kind: kindState, epoch: 1, base: 0, state: sample}.encode()) || files["name"] != named.Name {
+	if files[recordName(2)] != string(record{kind: kindState, epoch: 1, previous: 0, state: sample}.encode()) || files["name"] != named.Name {
 		t.Errorf("the bucket has %q", files)
 	}
 }

@@ -29,13 +29,13 @@ var (
 	}}
 	// goldenRecords are in testdata/records.json, which the JavaScript SDK's tests read too.
 	goldenRecords = map[string]record{
-		"state":     {kind: kindState, epoch: 7, base: 3, state: State{Content: []byte("hi"), Kind: "match", Outbox: someOutbox, Senders: someSenders}},
+		"state":     {kind: kindState, epoch: 7, previous: 3, state: State{Content: []byte("hi"), Kind: "match", Outbox: someOutbox, Senders: someSenders}},
 		"tombstone": {kind: kindSeal, epoch: 7, state: State{Content: []byte(tombstoneContent), Outbox: someOutbox, Senders: someSenders}},
-		"regions": {kind: kindState, epoch: 7, base: 3, state: State{
+		"regions": {kind: kindState, epoch: 7, previous: 3, state: State{
 			Content: []byte("hi"), Failed: []Message{{User: "ann", Seq: 2}}, Connected: []Player{{1}},
 			Outbox: Outbox{LastCounter: 10, Posts: []Post{postTo("top", 7, 9, ""), inRegion("são paulo", postTo("match:1", 7, 10, "hi"))}},
 		}},
-		"all sent": {kind: kindState, epoch: 7, base: 3, state: State{Content: []byte("hi"), Outbox: Outbox{LastCounter: 9}}},
+		"all sent": {kind: kindState, epoch: 7, previous: 3, state: State{Content: []byte("hi"), Outbox: Outbox{LastCounter: 9}}},
 	}
 )
 

@@ -60,11 +60,11 @@ const (
 )
 
 type record struct {
-	kind  byte
-	epoch wire.Epoch
-	base  uint64 // number of the newest state before this record, or 0
-	state State  // empty in a delta that has not been expanded
-	delta delta
+	kind     byte
+	epoch    wire.Epoch
+	previous uint64 // number of the newest state before this record, or 0
+	state    State  // empty in a delta that has not been expanded
+	delta    delta
 }
 
 var (
@@ -116,7 +116,7 @@ func (r record) encode() []byte {
 	b := make([]byte, 0, headerSize+2*4+sections+len(r.state.Content)+sha256.Size)
 	b = append(append(b, version...), r.kind)
 	b = binary.BigEndian.AppendUint64(b, uint64(r.epoch))
-	b = binary.BigEndian.AppendUint64(b, r.base)
+	b = binary.BigEndian.AppendUint64(b, r.previous)
 
 	for _, list := range [][]Message{r.state.Handled, r.state.failedList(r.epoch)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(list)))
@@ -146,7 +146,7 @@ func decodeRecord(data []byte) (r record, err error) {
 	}
 
 	in := unpack.Reader{Rest: data[len(magic):end:end]}
-	r = record{kind: in.U8(), epoch: wire.Epoch(in.U64()), base: in.U64()}
+	r = record{kind: in.U8(), epoch: wire.Epoch(in.U64()), previous: in.U64()}
 	if version == magicDelta {
 		r.delta = delta{base: in.U64(), checksum: in.Take(sha256.Size), steps: in.Rest}
 		if in.Failed || r.kind != kindState || r.delta.base == 0 {

@@ -58,7 +58,7 @@ func TestKeyedRecordHasGoldenBytes(t *testing.T) {
 	golden := documentedRecord(t)
 	r, err := decodeRecord(golden)
 	testenv.Check(t, err)
-	if r.epoch != 7 || r.base != 3 || string(r.state.Content) != "hi" || len(r.state.Requests) != 2 {
+	if r.epoch != 7 || r.previous != 3 || string(r.state.Content) != "hi" || len(r.state.Requests) != 2 {
 		t.Fatalf("got %+v", r)
 	}
 	first, second := r.state.Requests[0], r.state.Requests[1]

@@ -120,7 +120,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 		}
 		w.current = last
 		if loaded.kind == kindSeal {
-			w.current = loaded.base
+			w.current = loaded.previous
 			w.inherited = loaded.state.remains()
 		}
 	}
@@ -173,7 +173,7 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (older []uint64, peeked []byte, err error) {
 	// Give the new record random content, to distinguish it from that of a paused Open with the same number and epoch.
 	sealed := w.inherited.with([]byte(rand.Text()))
-	w.seal = record{kind: kindSeal, epoch: w.epoch, base: w.current, state: sealed}.encode()
+	w.seal = record{kind: kindSeal, epoch: w.epoch, previous: w.current, state: sealed}.encode()
 	w.sealName = recordName(number)
 	w.next = number + 1
 
@@ -186,7 +186,7 @@ func (w *Writer) createSeal(ctx context.Context, number uint64, other string) (o
 
 	again := fs.ErrExist
 	if _, checked := w.bucket.(Checked); !checked { // equal bytes could pass for a retry of the first Create
-		again = w.bucket.Create(ctx, w.folder, w.sealName, record{kind: kindSeal, epoch: w.epoch, base: w.current}.encode())
+		again = w.bucket.Create(ctx, w.folder, w.sealName, record{kind: kindSeal, epoch: w.epoch, previous: w.current}.encode())
 	}
 	if again != nil && !errors.Is(again, fs.ErrExist) {
 		return nil, nil, again
@@ -229,7 +229,7 @@ func (w *Writer) Commit(ctx context.Context, state State) error {
 		err = w.createPending(ctx)
 	}
 	if err == nil {
-		w.pending = record{kind: kindState, epoch: w.epoch, base: w.current, state: state}.encode()
+		w.pending = record{kind: kindState, epoch: w.epoch, previous: w.current, state: state}.encode()
 		err = w.createPending(ctx)
 	}
 

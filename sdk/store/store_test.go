@@ -64,13 +64,13 @@ func TestRecordHasGoldenBytes(t *testing.T) {
 		"00000001" + "01000000000000000000000000000000" + "0000000000000007" + "0004" + "5a6fc3ab" +
 		"00000001" + "02000000000000000000000000000000" + "0000000000000009" + "0001" + "62" + "636f6e74656e74"
 	body, _ := hex.DecodeString(want)
-	if got := (record{kind: kindState, epoch: 5, base: 3, state: sample}).encode(); hex.EncodeToString(got) != fmt.Sprintf("%s%x", want, sha256.Sum256(body)) {
+	if got := (record{kind: kindState, epoch: 5, previous: 3, state: sample}).encode(); hex.EncodeToString(got) != fmt.Sprintf("%s%x", want, sha256.Sum256(body)) {
 		t.Errorf("got %x", got)
 	}
 }
 
 func FuzzRecord(f *testing.F) {
-	seed := record{kind: kindState, epoch: 5, base: 3, state: sample}.encode()
+	seed := record{kind: kindState, epoch: 5, previous: 3, state: sample}.encode()
 	f.Add(seed[:len(seed)-sha256.Size])
 	keyed := documentedRecord(f)
 	f.Add(keyed[:len(keyed)-sha256.Size])

@@ -103,7 +103,7 @@ test("a writer keeps only its seal, two states and their bases", async () => {
       mock.timers.runAll();
       deltas += isDelta(newest(files));
       const numbers = numbersOf(files), recordAt = (number) => decodeRecord(files.get(recordName(number)), "");
-      const last = numbers.at(-1), states = [last, recordAt(last).base].filter(Boolean);
+      const last = numbers.at(-1), states = [last, recordAt(last).previous].filter(Boolean);
       const needed = new Set([...states, ...states.flatMap((number) => recordAt(number).delta?.base ?? [])]);
       assert.deepEqual(new Set(numbers.filter((number) => recordAt(number).kind === STATE)), needed);
       assert.equal(numbers.length, needed.size + 1);

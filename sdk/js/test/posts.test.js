@@ -57,8 +57,8 @@ test("posts have the bytes of the Go SDK", () => {
   assert.deepEqual(posts.decodeResult(WIRE["result without a response"]), { status: 0, code: 4000, body: Buffer.from("no") });
 
   for (const [name, bytes] of Object.entries(RECORDS)) {
-    const { kind, epoch, base, state } = decodeRecord(bytes, "room-2");
-    assert.deepEqual(encodeRecord(kind, epoch, base, state), bytes, name);
+    const { kind, epoch, previous, state } = decodeRecord(bytes, "room-2");
+    assert.deepEqual(encodeRecord(kind, epoch, previous, state), bytes, name);
   }
   const { kind, outbox, senders } = decodeRecord(RECORDS.state, "room-2").state;
   assert.deepEqual([kind, outbox.lastCounter, outbox.name, outbox.posts[0]], ["match", 9, "match:1", { ...first, epoch: 6n, counter: 8, target: "top" }]);

@@ -221,3 +221,16 @@ test("only a large room without the option logs a hint, and only once", async (t
   assert.equal(lines.length, 1, lines.join("\n"));
   assert.match(lines[0], /room "large:a" writes over 1\d\d KiB; add `static incremental = true`/);
 });
+
+test("the test kit sees the posts in deltas", async (t) => {
+  class Board extends Plain {
+    static incremental = true;
+    tell = call(z.string(), (text) => void this.post(Plain, "other").large(text));
+  }
+  const game = await start(t, { board: Board, plain: Plain }), board = game.as("ann").board();
+  for (const text of ["a", "b", "c"]) await board.tell(text);
+  await game.crash();
+  await game.awaitPosts();
+  assert.deepEqual(game.posts.map(({ args }) => args[0]), ["a", "b", "c"]);
+  assert.deepEqual((await game.stored("plain:other")).state.log, ["a", "b", "c"]);
+});

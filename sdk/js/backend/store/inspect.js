@@ -117,14 +117,14 @@ async function readRoomAt(bucket, id, files, number) {
   const newest = await readExpanded(bucket, folderName(id), number);
   if (!newest) return undefined;
   if (number === recordNumbers(files).at(-1) && !await checkState(bucket, folderName(id), files, newest)) return undefined;
-  const { kind, epoch, base } = newest;
-  if (kind === SEAL && !base) {
+  const { kind, epoch, previous } = newest;
+  if (kind === SEAL && !previous) {
     const { content, outbox, kind: roomKind } = newest.state; // a deleted room has a name and a kind only with unsent posts
     const identity = { ...outbox?.name && { name: outbox.name }, ...roomKind && { kind: roomKind } };
     return { id, epoch, deleted: String(content) === TOMBSTONE, ...identity, ...countPosts(newest.state) };
   }
 
-  const record = kind === SEAL ? await readExpanded(bucket, folderName(id), base, number) : newest;
+  const record = kind === SEAL ? await readExpanded(bucket, folderName(id), previous, number) : newest;
   if (record?.kind !== STATE) return undefined;
   const { content, alarm, kind: roomKind } = record.state;
   return { id, epoch, content, ...alarm && { alarm }, ...roomKind && { kind: roomKind }, ...countPosts(record.state), deleted: false };

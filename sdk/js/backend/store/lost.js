@@ -5,7 +5,7 @@ import { newestMarker, newestNameFile, recordNumbers } from "./files.js";
 import { STATE } from "./record.js";
 /** @import { ReadOnlyBucket } from "./store.js" */
 
-/** @typedef {{ kind: number, base: number }} RecordHead */
+/** @typedef {{ kind: number, previous: number }} RecordHead */
 
 /** @param {string[]} files */
 const newestNumber = (files) => recordNumbers(files).at(-1) ?? 0;
@@ -15,7 +15,7 @@ function lacksState(files, newest) {
   const last = newestNumber(files), marked = newestMarker(files);
   if (!last || !newest) return Boolean(marked || newestNameFile(files)); // a seal precedes both files, and the newest record is never deleted
   if (newest.kind === STATE) return false;
-  if (newest.base) return !recordNumbers(files).includes(newest.base);
+  if (newest.previous) return !recordNumbers(files).includes(newest.previous);
   return marked > last; // after a deletion, the newest record has a higher number than any marker
 }
 

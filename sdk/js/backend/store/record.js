@@ -11,7 +11,7 @@ import { cutPostRegions, encodePostRegions } from "./post-regions.js";
  * @typedef {object} StoredRecord
  * @property {number} kind
  * @property {bigint} epoch
- * @property {number} base the number of the newest state before this record, or 0
+ * @property {number} previous the number of the newest state before this record, or 0
  * @property {State & { content?: Buffer }} state is empty in a delta that has not been expanded
  * @property {Delta} [delta]
  */
@@ -159,23 +159,23 @@ export function writeNumber(bytes, number, at) {
   return bytes.writeUInt32BE(number >>> 0, bytes.writeUInt32BE(Math.floor(number / 2 ** 32), at));
 }
 
-/** @param {string} magic @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record */
-export function encodeHeader(magic, kind, epoch, base) {
+/** @param {string} magic @param {number} kind @param {bigint} epoch @param {number} previous the number of the newest state before this record */
+export function encodeHeader(magic, kind, epoch, previous) {
   const header = Buffer.allocUnsafe(HEADER_SIZE);
   header.write(magic, "latin1");
   header[4] = kind;
-  writeNumber(header, base, header.writeBigUInt64BE(epoch, 5));
+  writeNumber(header, previous, header.writeBigUInt64BE(epoch, 5));
   return header;
 }
 
 /**
  * Encodes the part of a record that precedes its content. It throws if the whole record would be too large.
- * @param {number} kind @param {bigint} epoch @param {number} base @param {NewState} state
+ * @param {number} kind @param {bigint} epoch @param {number} previous @param {NewState} state
  */
-export function encodeHead(kind, epoch, base, state) {
+export function encodeHead(kind, epoch, previous, state) {
   const { content, handled = [], failed = [], connected } = state, sections = encodeSections(state);
   const head = Buffer.concat([
-    encodeHeader(sections.length ? MAGIC_SECTIONS : MAGIC, kind, epoch, base),
+    encodeHeader(sections.length ? MAGIC_SECTIONS : MAGIC, kind, epoch, previous),
     encodeList(handled),
     // The regions come first, because an older SDK drops the first entries when the list of failed messages is full.
     encodeList([...encodePostRegions(state.outbox), ...failed, ...encodeConnected(connected, epoch)]),
@@ -194,8 +194,8 @@ export function withChecksum(parts) {
   return record;
 }
 
-/** @param {number} kind @param {bigint} epoch @param {number} base @param {State} state */
-export const encodeRecord = (kind, epoch, base, state) => withChecksum([encodeHead(kind, epoch, base, state), state.content ?? Buffer.alloc(0)]);
+/** @param {number} kind @param {bigint} epoch @param {number} previous @param {State} state */
+export const encodeRecord = (kind, epoch, previous, state) => withChecksum([encodeHead(kind, epoch, previous, state), state.content ?? Buffer.alloc(0)]);
 
 /**
  * Decodes a record, or returns undefined if it is damaged. It throws for a record of a newer format, whose unknown parts the next commit
@@ -211,7 +211,8 @@ export function decodeRecord(data, folder) {
   const stepsAt = HEADER_SIZE + 8 + CHECKSUM_SIZE;
   if (body.length < stepsAt || body[4] !== STATE) return;
   const delta = { base: Number(body.readBigUInt64BE(HEADER_SIZE)), checksum: body.subarray(HEADER_SIZE + 8, stepsAt), steps: body.subarray(stepsAt) };
-  return { kind: STATE, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state: {}, delta };
+  if (!delta.base) return;
+  return { kind: STATE, epoch: body.readBigUInt64BE(5), previous: Number(body.readBigUInt64BE(13)), state: {}, delta };
 }
 
 /** Like `decodeRecord`, for a record without its checksum that is not a delta. @param {Buffer} body @param {string} folder @returns {StoredRecord | undefined} */
@@ -240,5 +241,5 @@ export function decodeFull(body, folder) {
   const epoch = body.readBigUInt64BE(5), [handled, entries] = lists;
   const failed = cutPostRegions(entries, middle.sections.outbox), connected = cutConnected(failed, epoch);
   const state = { ...middle.sections, content: body.subarray(middle.end), handled, failed, ...connected && { connected } };
-  return { kind, epoch, base: Number(body.readBigUInt64BE(13)), state };
+  return { kind, epoch, previous: Number(body.readBigUInt64BE(13)), state };
 }

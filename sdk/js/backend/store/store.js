@@ -185,13 +185,13 @@ export async function openStore(bucket, room, epoch) {
   const folder = folderName(room);
   for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
     const before = await bucket.list(folder), nameFile = newestNameFile(before);
-    const last = recordNumbers(before).at(-1) ?? 0, newest = last ? await readExpanded(bucket, folder, last) : { kind: SEAL, epoch, base: 0, state: {} };
+    const last = recordNumbers(before).at(-1) ?? 0, newest = last ? await readExpanded(bucket, folder, last) : { kind: SEAL, epoch, previous: 0, state: {} };
     if (!newest) continue;
     if (newest.epoch > epoch) throw new FencedError(folder, newest.epoch);
     if (!await checkState(bucket, folder, before, newest)) continue;
     // The seal takes the number that the previous writer needs for its next commit. Its random content distinguishes it from the
     // seal of a paused opener with the same number and epoch.
-    const current = newest.kind === SEAL ? newest.base : last;
+    const current = newest.kind === SEAL ? newest.previous : last;
     const remains = current ? {} : remainsOf(newest.state); // those of a deleted room pass from seal to seal
     const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16), ...remains }) };
     const { created, peeked } = await createAndPeek(bucket, folder, seal.name, seal.data, nameFile);

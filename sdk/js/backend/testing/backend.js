@@ -160,11 +160,7 @@ export class TestBackend {
     };
     return {
       location: bucket.location,
-      create: async (folder, name, data) => {
-        const created = await live().create(folder, name, data);
-        if (created) this.#posts.created(folder, name, data);
-        return created;
-      },
+      create: (folder, name, data) => this.#posts.watch(folder, name, data, () => live().create(folder, name, data)),
       read: async (folder, name) => live().read(folder, name),
       list: async (folder) => live().list(folder),
       delete: async (folder, name) => live().delete(folder, name),

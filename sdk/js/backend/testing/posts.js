@@ -1,5 +1,6 @@
 import { realSleep } from "./timers.js";
 import { postSenders } from "../posts/sender.js";
+import { expandDelta } from "../store/delta.js";
 import { SEAL, decodeRecord } from "../store/record.js";
 /** @import { Room } from "../api.js" */
 /** @import { Post } from "../posts/posts.js" */
@@ -17,16 +18,27 @@ export class PostWatch {
   #lastCounters = new Map();
   /** The store's folders whose newest state or tombstone has unsent posts. @type {Set<string>} */
   #folders = new Set();
+  /** Each writer's newest record that is not a delta, and so the base of its next one. @type {Map<string, Buffer>} */
+  #bases = new Map();
 
   /**
-   * Decodes a record that a backend has just created, and adds its folder to `#folders` if it has unsent posts, or else removes the folder.
-   * It ignores other files, and seals that only point to an earlier state.
-   * @param {string} folder @param {string} name @param {Buffer} data
+   * Runs the creation of a file, and notes the posts of a new state or tombstone.
+   * @param {string} folder @param {string} name @param {Buffer} data @param {() => Promise<boolean>} create
    */
-  created(folder, name, data) {
+  async watch(folder, name, data, create) {
     const record = /^\d+$/.test(name) ? decodeRecord(data, folder) : undefined;
-    if (!record || record.kind === SEAL && record.base) return;
-    const posts = record.state.outbox?.posts ?? [];
+    if (!record || record.kind === SEAL && record.previous) return create();
+
+    const writer = `${folder} ${record.epoch}`;
+    if (!record.delta) this.#bases.set(writer, data); // a create that throws may still take effect
+    const state = record.delta ? expandDelta(record.delta, /** @type {Buffer} */ (this.#bases.get(writer)), folder) : record.state;
+    const created = await create();
+    if (created) this.#note(folder, state?.outbox?.posts ?? []);
+    return created;
+  }
+
+  /** @param {string} folder @param {Post[]} posts its unsent ones */
+  #note(folder, posts) {
     if (posts.length) this.#folders.add(folder);
     else this.#folders.delete(folder);
 

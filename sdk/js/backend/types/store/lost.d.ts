@@ -1,7 +1,7 @@
 import type { ReadOnlyBucket } from "./store.js";
 export type RecordHead = {
     kind: number;
-    base: number;
+    previous: number;
 };
 /**
  * Throws if a folder lacks its state. A listing is not atomic and may be old, so it takes two that agree. If they differ, it returns

@@ -14,7 +14,7 @@ export type StoredRecord = {
     /**
      * the number of the newest state before this record, or 0
      */
-    base: number;
+    previous: number;
     /**
      * is empty in a delta that has not been expanded
      */
@@ -30,7 +30,7 @@ export type StoredRecord = {
  * @typedef {object} StoredRecord
  * @property {number} kind
  * @property {bigint} epoch
- * @property {number} base the number of the newest state before this record, or 0
+ * @property {number} previous the number of the newest state before this record, or 0
  * @property {State & { content?: Buffer }} state is empty in a delta that has not been expanded
  * @property {Delta} [delta]
  */
@@ -47,17 +47,17 @@ export declare const HEADER_SIZE = 21, CHECKSUM_SIZE = 32;
 export declare const isKindName: (text: string) => boolean;
 /** Writes a u64 without allocating a BigInt. @param {Buffer} bytes @param {number} number @param {number} at */
 export declare function writeNumber(bytes: Buffer, number: number, at: number): number;
-/** @param {string} magic @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record */
-export declare function encodeHeader(magic: string, kind: number, epoch: bigint, base: number): Buffer;
+/** @param {string} magic @param {number} kind @param {bigint} epoch @param {number} previous the number of the newest state before this record */
+export declare function encodeHeader(magic: string, kind: number, epoch: bigint, previous: number): Buffer;
 /**
  * Encodes the part of a record that precedes its content. It throws if the whole record would be too large.
- * @param {number} kind @param {bigint} epoch @param {number} base @param {NewState} state
+ * @param {number} kind @param {bigint} epoch @param {number} previous @param {NewState} state
  */
-export declare function encodeHead(kind: number, epoch: bigint, base: number, state: NewState): Buffer;
+export declare function encodeHead(kind: number, epoch: bigint, previous: number, state: NewState): Buffer;
 /** Joins the parts of a record, and appends their checksum. @param {Uint8Array[]} parts */
 export declare function withChecksum(parts: Uint8Array[]): Buffer;
-/** @param {number} kind @param {bigint} epoch @param {number} base @param {State} state */
-export declare const encodeRecord: (kind: number, epoch: bigint, base: number, state: State) => Buffer;
+/** @param {number} kind @param {bigint} epoch @param {number} previous @param {State} state */
+export declare const encodeRecord: (kind: number, epoch: bigint, previous: number, state: State) => Buffer;
 /**
  * Decodes a record, or returns undefined if it is damaged. It throws for a record of a newer format, whose unknown parts the next commit
  * would lose.

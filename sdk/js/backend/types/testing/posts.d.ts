@@ -9,11 +9,10 @@ export declare class PostWatch {
     /** Each post that has reached the store, once. @type {Post[]} */
     committed: Post[];
     /**
-     * Decodes a record that a backend has just created, and adds its folder to `#folders` if it has unsent posts, or else removes the folder.
-     * It ignores other files, and seals that only point to an earlier state.
-     * @param {string} folder @param {string} name @param {Buffer} data
+     * Runs the creation of a file, and notes the posts of a new state or tombstone.
+     * @param {string} folder @param {string} name @param {Buffer} data @param {() => Promise<boolean>} create
      */
-    created(folder: string, name: string, data: Buffer): void;
+    watch(folder: string, name: string, data: Buffer, create: () => Promise<boolean>): Promise<boolean>;
     /**
      * Waits until neither a loaded room nor the store has an unsent post, within the journal's timeout. Meanwhile it keeps hurrying the
      * commits of the rooms that have posts.
