@@ -108,3 +108,14 @@ for (const [name, [first, change]] of Object.entries(SMALL_CHANGES)) test(`${nam
   assert.equal(String((await readRoom(bucket, "5")).content), JSON.stringify(value));
   assert(written / 100 < JSON.stringify(value).length / 20, `a commit wrote ${written / 100} bytes`);
 });
+
+test("an array with its own toJSON is serialized whole", () => {
+  class Sized extends Array {
+    toJSON() { return { size: this.length, items: [...this] }; }
+  }
+  const json = new IncrementalJSON();
+  for (const length of [200, 201, 202]) {
+    const value = { list: Sized.from(items.slice(0, length)) };
+    assert.equal(textOf(json.encode(value)), JSON.stringify(value));
+  }
+});

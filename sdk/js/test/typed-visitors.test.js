@@ -108,14 +108,13 @@ test("an idle page confirms once, and not again when it closes", async (t) => {
 test("a closing page claims acknowledgements only if they arrive", async (t) => {
   const { link, after } = await answeredLink(t, 50);
   void link.close();
-  assert.deepEqual(await after(1100), [[2, undefined]]);
+  assert.deepEqual(await after(10), [[2, undefined]]);
 });
 
-test("a page confirms nothing if it calls again or disconnects while it waits for an acknowledgement", async (t) => {
+test("a page confirms nothing while a call is open or it is disconnected", async (t) => {
   const { link, connection, after } = await answeredLink(t, 50);
-  await after(2020);
   link.call("b").catch(() => {});
-  assert.deepEqual(await after(1100), []);
+  assert.deepEqual(await after(3000), []);
 
   connection.status = "reconnecting";
   void link.close();

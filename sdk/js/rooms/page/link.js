@@ -22,8 +22,6 @@ const CLOSE_MS = 5000;
 const ENVELOPE = 240;
 /** A page confirms its replies with its next call, when it closes, or after IDLE_MS. It confirms a message over LARGE_MESSAGE immediately. */
 const IDLE_MS = 2000, LARGE_MESSAGE = 1024;
-/** A confirmation waits up to 1 s for the last acknowledgement, so that it can set `acked`. */
-const ACK_POLL_MS = 10, MAX_ACK_POLLS = 100;
 
 /** A page's side of one session in a typed room. It sends calls, matches their replies, patches the view, and passes on events. */
 export class Link {
@@ -39,8 +37,6 @@ export class Link {
   #lastNumber = 0;
   /** The last number that `#confirm` has confirmed. */
   #confirmed = 0;
-  /** Whether the session is closing, and so rejects messages. */
-  #hasLeft = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #idleTimer;
   /** Distinguishes the room from deleted ones of the same name. It is undefined until the room has answered. @type {string | undefined} */
@@ -176,29 +172,21 @@ export class Link {
     clearTimeout(timer);
 
     this.end(1000, "");
-    if (this.#mayConfirm) await this.#confirm();
-    this.#hasLeft = true;
+    if (this.#connection?.buffered) await new Promise((resolve) => setTimeout(resolve)); // an acknowledgement usually follows its reply directly
+    this.#confirm();
     await this.#connection?.close();
-  }
-
-  /** A page that has no view yet may be waiting for `create`, and each message would extend that wait. */
-  get #mayConfirm() {
-    const canSend = this.#connection?.status === "connected" && !this.#hasLeft;
-    return canSend && this.snapshot.state !== undefined && !this.#calls.length && this.#confirmed < this.#lastNumber;
   }
 
   /**
    * Lets the room drop the page's replies from its record, and also the page's last message number once no resend is possible. The
    * message is unreliable, so that `close` never waits for it.
    */
-  async #confirm() {
-    const connection = /** @type {Connection} */ (this.#connection);
-    for (let polls = 0; this.#mayConfirm && connection.buffered && polls < MAX_ACK_POLLS; polls++) {
-      await new Promise((resolve) => setTimeout(resolve, ACK_POLL_MS));
-    }
-    if (!this.#mayConfirm) return;
-    this.#confirmed = this.#lastNumber;
-    connection.send(this.#envelope({ settled: this.#confirmed, acked: !connection.buffered || undefined }), { unreliable: true });
+  #confirm() {
+    const connection = this.#connection, settled = this.#lastNumber;
+    if (connection?.status !== "connected" || this.#calls.length || this.#confirmed === settled) return;
+    if (this.snapshot.state === undefined) return; // each message would extend the room's wait for `create`
+    this.#confirmed = settled;
+    connection.send(this.#envelope({ settled, acked: !connection.buffered || undefined }), { unreliable: true });
   }
 
   /** @param {unknown} view @param {Down["patches"] & {}} patches */

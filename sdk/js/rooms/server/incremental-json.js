@@ -48,6 +48,8 @@ export class IncrementalJSON {
 const stringify = (value) => JSON.stringify(value) ?? "null";
 /** @param {unknown} value @returns {value is object} */
 const isObject = (value) => typeof value === "object" && value !== null;
+/** An array of a subclass may have a text of its own. @param {any} value @returns {value is object} */
+const hasMembers = (value) => isObject(value) && typeof (/** @type {any} */ (value).toJSON) !== "function";
 /** @param {Members} members @param {number} i */
 const keyText = ({ keys }, i) => keys ? `${JSON.stringify(keys[i])}:` : "";
 
@@ -70,7 +72,7 @@ function copy(parts, start, end) {
  */
 function write(parts, value, old, start, end) {
   if (value === old) return copy(parts, start, end);
-  if (end - start > SPAN_COST && isObject(value) && isObject(old) && Array.isArray(value) === Array.isArray(old)) {
+  if (end - start > SPAN_COST && hasMembers(value) && hasMembers(old) && Array.isArray(value) === Array.isArray(old)) {
     const before = known.get(old) ?? membersOf(old), after = membersOf(value), spans = align(before, after, (end - start) / SPAN_COST);
     if (spans?.length) {
       const size = writeSpans(parts, spans, before, after, start) + copy(parts, end - 1, end);
