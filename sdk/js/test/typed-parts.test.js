@@ -22,6 +22,7 @@ test("patches turn any value into any other, and leave the first as it is", () =
     if (random() < 0.1 || typeof value !== "object" || !value) return anyValue(2);
     if (!Array.isArray(value)) return Object.fromEntries([...Object.entries(value), [pick(KEYS), undefined]].map(([key, part]) => [key, random() < 0.5 ? part : edit(part)]));
     const kept = value.slice(pick([0, 0, 1, 2])).map((item) => random() < 0.2 ? edit(item) : item);
+    if (random() < 0.3) kept.splice(pick([0, 1, 9]), 0, ...kept.splice(pick([0, 1, 3]), pick([1, 2])));
     return kept.toSpliced(pick([0, 1, 9]), pick([0, 0, 1]), ...pick([[], [anyValue(1)], [1, 1]]));
   };
   for (let i = 0; i < 3000; i++) {
@@ -37,6 +38,17 @@ test("a small change of a large list is a small patch, also if the view has copi
   assert.deepEqual(diff(items, copied.toSpliced(500, 1)), [[[], 500, 1, []]]);
   assert.deepEqual(diff(items, ["new", ...copied]), [[[], 0, 0, ["new"]]]);
   assert.deepEqual(diff(items, [...items.slice(1), "new"]), [[[], 0, 1, []], [[], 999, 0, ["new"]]]);
+});
+
+test("moving an item of a large list is a small patch", () => {
+  const items = Array.from({ length: 1000 }, (_, id) => ({ id }));
+  const move = (from, to) => items.toSpliced(from, 1).toSpliced(to, 0, items[from]);
+  const swapped = items.with(10, items[900]).with(900, items[10]);
+  for (const after of [move(10, 999), move(999, 0), move(10, 500), move(500, 10), [{ id: -1 }, ...items.slice(0, -1)], swapped]) {
+    const patches = diff(items, after);
+    assert.deepEqual([patches.reduce((value, patch) => apply(value, patch), items), patches.length], [after, 2]);
+    assert(JSON.stringify(patches).length < 100);
+  }
 });
 
 test("a patch shares what it does not change", () => {

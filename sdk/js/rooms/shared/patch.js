@@ -49,8 +49,8 @@ function diffRecords(a, b, path, patches) {
 
 /** @param {unknown[]} whole @param {unknown[]} b @param {Path} path @param {Patch[]} patches */
 function diffArrays(whole, b, path, patches) {
-  const dropped = countDropped(whole, b), a = dropped ? whole.slice(dropped) : whole;
-  if (dropped) patches.push([path, 0, dropped, []]);
+  const shift = findShift(whole, b), a = shift ? apply(whole, [[], ...shift]) : whole;
+  if (shift) patches.push([path, ...shift]);
 
   // Skip the equal items at the end if the lengths differ. Compare the earlier items in pairs, and add or remove the rest with one splice.
   let paired = Math.min(a.length, b.length);
@@ -60,6 +60,30 @@ function diffArrays(whole, b, path, patches) {
     if (a[i] !== b[i]) diffValues(a[i], b[i], [...path, i], patches);
   }
   if (growth) patches.push([path, paired, Math.max(-growth, 0), b.slice(paired, paired + Math.max(growth, 0))]);
+}
+
+/**
+ * Returns the splice that realigns two lists at their first difference, as after an item has moved. Comparing them in pairs would patch
+ * every later item.
+ * @param {unknown[]} a @param {unknown[]} b @returns {[start: number, count: number, items: unknown[]] | undefined}
+ */
+function findShift(a, b) {
+  let at = 0;
+  while (at < a.length && a[at] === b[at]) at++;
+  const removed = distance(b, a, at), inserted = distance(a, b, at);
+  if (inserted < removed) return [at, 0, b.slice(at, at + inserted)];
+  if (removed < Infinity) return [at, removed, []];
+  const dropped = countDropped(a, b);
+  return dropped ? [0, dropped, []] : undefined;
+}
+
+/**
+ * Returns how much later `other` has the two items that `list` has from `at` on, or Infinity. Only an object's identity counts as evidence.
+ * @param {unknown[]} list @param {unknown[]} other @param {number} at
+ */
+function distance(list, other, at) {
+  const found = typeof list[at] === "object" && list[at] ? other.indexOf(list[at], at) : -1;
+  return found > at && other[found + 1] === list[at + 1] ? found - at : Infinity;
 }
 
 /**
