@@ -41,9 +41,9 @@ type Inspection struct {
 	Version   int             `json:"version"`  // of the state's schema
 	Phase     string          `json:"phase"`    // "present" or "deleted"
 	Revision  string          `json:"revision"` // opaque; changes with the state
-	State     json.RawMessage `json:"state"`
-	Online    []string        `json:"online"`  // user IDs
-	AlarmAt   *float64        `json:"alarmAt"` // Unix milliseconds
+	State     json.RawMessage `json:"state"`    // null if it is too large to relay
+	Online    []string        `json:"online"`   // user IDs
+	AlarmAt   *float64        `json:"alarmAt"`  // Unix milliseconds
 	Tasks     []RoomTask      `json:"tasks"`
 	Errors    []RoomError     `json:"errors"`  // oldest first
 	Calls     []string        `json:"calls"`   // what clients can call

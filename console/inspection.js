@@ -105,7 +105,7 @@ function content({ kind, version, phase, state, online, alarmAt, tasks, errors }
       h("span", `Kind ${nameText(kind)}, version ${nameText(version)}`),
       h("span.alarm", alarmAt === null ? "No alarm" : ["Alarm at ", timeText(alarmAt)]),
       phase === "deleted" && h("span.bad", "The room is being deleted")),
-    tree.view(state),
+    state === null ? h("p.note", "The state is too large to show here. Read it with trunkline store show.") : tree.view(state),
     h("div.online",
       h("h2", `${count(online.length, "user")} online`),
       h("p.facts", online.slice(0, MAX_ROWS).map((user) => h("code", nameText(user)))),

@@ -92,6 +92,8 @@ func (c *roomShowCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	switch {
 	case err != nil:
 		return err
+	case c.State && lacksState(found):
+		return errStateTooLarge
 	case c.State:
 		writeRow(w.stderr, "revision "+found.Revision)
 		return writeJSON(w.stdout, found.State, "  ")
@@ -135,6 +137,8 @@ func (c *roomEditCommand) draft(ctx context.Context, w *cli, room inspect.Room) 
 	found, err := room.Inspect(ctx)
 	if err != nil {
 		return inspect.Draft{}, err
+	} else if lacksState(found) {
+		return inspect.Draft{}, errStateTooLarge
 	}
 	var text bytes.Buffer
 	if err := writeJSON(&text, found.State, "  "); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -49,8 +50,16 @@ func printInspection(w io.Writer, room admin.Inspection) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	if lacksState(room) {
+		writeRow(w, errStateTooLarge)
+		return nil
+	}
 	return writeJSON(w, room.State, "  ")
 }
+
+var errStateTooLarge = errors.New("the state is too large for the inspector; read it with 'trunkline store show', and change it with 'trunkline rooms call'")
+
+func lacksState(room admin.Inspection) bool { return string(room.State) == "null" }
 
 // formatNames joins names with commas, and quotes those that could pass for several names or none.
 func formatNames(names []string) string {

@@ -31,6 +31,14 @@ func TestInspectionIsEscapedForTerminal(t *testing.T) {
 	}
 }
 
+func TestInspectionWithoutStateSaysWhereToReadIt(t *testing.T) {
+	var out bytes.Buffer
+	testenv.Check(t, printInspection(&out, admin.Inspection{Name: "board:a", State: json.RawMessage("null")}))
+	if !strings.Contains(out.String(), "board:a") || !strings.Contains(out.String(), "trunkline store show") {
+		t.Errorf("got %q", &out)
+	}
+}
+
 func TestInspectorRejectsBadArgumentsBeforeAnyRequest(t *testing.T) {
 	url := startFakeAdmin(t)
 	for want, args := range map[string][]string{

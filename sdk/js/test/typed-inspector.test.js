@@ -77,3 +77,18 @@ test("the inspector calls a method once for each key, and a typo is not the room
   assert.deepEqual(await use("earn", 1, "c"), { status: 404, inspector: 1, error: "unknown-method", message: "the room has no such method; it has credit" });
   assert.equal((await use("credit", 1)).error, "invalid");
 });
+
+test("the inspector omits a state that a node would not relay, and can still repair the room", async (t) => {
+  class Large extends Bag {
+    view() {}
+    fill(size) {
+      this.state.text = "é".repeat(size);
+    }
+  }
+  const game = await start(t, { bag: Large }, { inspect: true });
+  await game.server.bag("ann").fill(4 << 20);
+  const { state, methods } = await inspect(game);
+  assert.deepEqual([state, methods], [null, ["credit", "fill"]]);
+  await inspect(game, { op: "call", method: "fill", args: [1], key: "k" });
+  assert.deepEqual((await inspect(game)).state, { coins: 1, text: "é" });
+});

@@ -6,6 +6,9 @@ import { messageOf } from "./reporter.js";
 import { runServerCall } from "./server-calls.js";
 /** @import { Host } from "./host.js" */
 
+/** A larger state is reported as null. Every operation begins with a description, which a node relays only up to 8 MiB. */
+const MAX_STATE = 6 << 20;
+
 /** @param {object} body */
 const respond = (body, status = 200) => Response.json({ inspector: 1, ...body }, { status });
 /** @param {number} status @param {string} error @param {string} message */
@@ -32,7 +35,8 @@ export async function inspect(host, request) {
 
 /** @param {Host} host */
 function describe(host) {
-  const { room, kind, instance, tasks, settings } = host, { state, online, alarmAt, phase } = host.moment;
+  const { room, kind, instance, tasks, settings } = host, { online, alarmAt, phase } = host.moment;
+  const state = Buffer.byteLength(JSON.stringify(host.record.state)) > MAX_STATE ? null : host.record.state;
   return {
     name: room.name, kind: kind.name, version: kind.version, phase, revision: revisionOf(host), state, online, alarmAt, tasks: tasks.list(),
     errors: settings.reporter.recent?.of(room.name), calls: [...instance.calls.keys()], methods: instance.methodNames(),
