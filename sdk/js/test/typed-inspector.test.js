@@ -87,8 +87,9 @@ test("the inspector omits a state that a node would not relay, and can still rep
   }
   const game = await start(t, { bag: Large }, { inspect: true });
   await game.server.bag("ann").fill(4 << 20);
-  const { state, methods } = await inspect(game);
+  const { state, methods, revision } = await inspect(game);
   assert.deepEqual([state, methods], [null, ["credit", "fill"]]);
+  assert.match((await inspect(game, { op: "edit", revision, state: { coins: 500 } })).message, /too large to edit/);
   await inspect(game, { op: "call", method: "fill", args: [1], key: "k" });
   assert.deepEqual((await inspect(game)).state, { coins: 1, text: "é" });
 });

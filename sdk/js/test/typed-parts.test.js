@@ -51,6 +51,14 @@ test("moving an item of a large list is a small patch", () => {
   }
 });
 
+test("swapping distant cells leaves those between them alone", () => {
+  const swap = (list, i, j) => list.with(i, list[j]).with(j, list[i]);
+  const board = Array(1000).fill(null).with(5, { piece: "rook" }), items = board.map((_, id) => ({ id }));
+  for (const [before, after] of [[board, swap(board, 5, 900)], [swap(board, 5, 900), board], [items, swap(swap(items, 10, 900), 11, 901)]]) {
+    assert(JSON.stringify(diff(before, after)).length < 100);
+  }
+});
+
 test("a patch shares what it does not change", () => {
   const before = { board: [[1], [2]], chat: [] }, after = apply(before, [["board", 1, 0], 3]);
   assert.ok(after.chat === before.chat && after.board[0] === before.board[0]);

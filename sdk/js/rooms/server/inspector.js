@@ -9,6 +9,8 @@ import { runServerCall } from "./server-calls.js";
 /** A larger state is reported as null. Every operation begins with a description, which a node relays only up to 8 MiB. */
 const MAX_STATE = 6 << 20;
 
+/** @param {object} state */
+const isTooLarge = (state) => Buffer.byteLength(JSON.stringify(state)) > MAX_STATE;
 /** @param {object} body */
 const respond = (body, status = 200) => Response.json({ inspector: 1, ...body }, { status });
 /** @param {number} status @param {string} error @param {string} message */
@@ -36,7 +38,7 @@ export async function inspect(host, request) {
 /** @param {Host} host */
 function describe(host) {
   const { room, kind, instance, tasks, settings } = host, { online, alarmAt, phase } = host.moment;
-  const state = Buffer.byteLength(JSON.stringify(host.record.state)) > MAX_STATE ? null : host.record.state;
+  const state = isTooLarge(host.record.state) ? null : host.record.state;
   return {
     name: room.name, kind: kind.name, version: kind.version, phase, revision: revisionOf(host), state, online, alarmAt, tasks: tasks.list(),
     errors: settings.reporter.recent?.of(room.name), calls: [...instance.calls.keys()], methods: instance.methodNames(),
@@ -66,6 +68,8 @@ async function change(host, { op, revision, state, task }) {
 /** @param {unknown} revision @param {unknown} state @param {object} current */
 function problemOfEdit(revision, state, current) {
   if (typeof revision !== "string") return "an edit needs the revision that it is based on";
+  // A script may have built the edit from the null in the description.
+  if (isTooLarge(current)) return "the room's state is too large to edit; change it with a method";
   const isList = Array.isArray(current);
   if (isList ? !Array.isArray(state) : !isRecord(state)) return `the state must be ${isList ? "an array" : "an object"}`;
   try {

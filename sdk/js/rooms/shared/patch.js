@@ -83,7 +83,8 @@ function findShift(a, b) {
  */
 function distance(list, other, at) {
   const found = typeof list[at] === "object" && list[at] ? other.indexOf(list[at], at) : -1;
-  return found > at && other[found + 1] === list[at + 1] ? found - at : Infinity;
+  const middle = (at + found) >> 1; // if the lists still line up there, the item was swapped, as on a board
+  return found > at && other[found + 1] === list[at + 1] && other[middle] !== list[middle] ? found - at : Infinity;
 }
 
 /**
