@@ -40,8 +40,10 @@ var jsMutants = []mutant{
 	{"JS: a typed room stores server calls without a key", "sdk/js/rooms/server/receipts.js", "clients: [...this.#clients.values()]", "clients: []", "slow/typed-crash", "every result"},
 	{"JS: a saved key's receipt never changes", "sdk/js/rooms/server/receipts.js", "oldest.length === 2", "true", "typed-incremental", "receipts are stored"},
 	{"JS: a saved client's receipts never change", "sdk/js/rooms/server/receipts.js", ".map(copyOf)", "", "typed-incremental", "receipts are stored"},
-	{"JS: a task leaves in the commit of its result", "sdk/js/rooms/server/task-runner.js", "this.cancel(id);",
-		"this.#open(task, false); void host.room.committed().then(() => host.room.do(() => this.cancel(id)));", "slow/typed-crash", "every result"},
+	{
+		"JS: a task leaves in the commit of its result", "sdk/js/rooms/server/task-runner.js", "this.cancel(id);",
+		"this.#open(task, false); void host.room.committed().then(() => host.room.do(() => this.cancel(id)));", "slow/typed-crash", "every result",
+	},
 	{"JS: a task's work waits for the commit", "sdk/js/rooms/server/task-runner.js", "!await host.room.committed()", "!await true", "slow/typed-crash", "every result"},
 	{"JS: an optimistic room's replies wait for the commit", "sdk/js/rooms/server/lead.js", "!replies?.length && !this.#lastUnanswered.has(session)", "true", "slow/typed-crash", "results are exact"},
 	{"JS: an optimistic room's life waits for the commit", "sdk/js/rooms/server/lead.js", "#held = new Set();", "#held;", "typed-optimistic", "neither its life"},
