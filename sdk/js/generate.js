@@ -3,7 +3,7 @@
 
 import { spawnSync } from "node:child_process";
 import { readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, relative } from "node:path";
 
 /** The folder names of the two npm packages that speak the wire protocol, and so get a copy of codec.js. */
 export const SDKS = ["client", "backend"];
@@ -28,15 +28,33 @@ export function tsc(...args) {
 /** Returns the sorted, relative paths of all .d.ts files in a folder and its subfolders. @param {string} folder */
 export const declarationsIn = (folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".d.ts")).sort();
 
+/** Returns the absolute paths of the declarations in a folder that a package's entry points import. @param {string} name @param {string} folder */
+function reachableIn(name, folder) {
+  /** @type {{ exports: Record<string, { types: string }> }} */
+  const { exports } = JSON.parse(readFileSync(inSDK(name, "package.json"), "utf8"));
+  const reached = new Set(Object.values(exports).map(({ types }) => join(folder, relative("types", types))));
+  for (const file of reached) { // also visits the files that it adds
+    for (const [, path] of readFileSync(file, "utf8").matchAll(/(?:from |import\(?)\s*["'](\.[^"']+)\.js["']/g)) {
+      reached.add(join(dirname(file), `${path}.d.ts`));
+    }
+  }
+  return reached;
+}
+
 /**
- * Compiles a package's .d.ts files into a folder, and strips the type arguments of typed arrays from them. It throws the compiler's errors.
+ * Compiles a package's public .d.ts files into a folder, and strips the type arguments of typed arrays. It throws the compiler's errors.
  * @param {string} name @param {string} folder
  */
 export function declare(name, folder) {
   const flags = ["--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--skipLibCheck"]; // check.js checks the libraries
   const errors = tsc("-p", inSDK(name), ...flags, "--rootDir", inSDK(name), "--outDir", folder);
   if (errors.length) throw new Error(errors.join("\n"));
-  for (const file of declarationsIn(folder).map((file) => join(folder, file))) { // typed arrays are generic only since TypeScript 5.7
+
+  const reached = reachableIn(name, folder);
+  for (const file of declarationsIn(folder).map((file) => join(folder, file))) {
+    if (!reached.has(file)) rmSync(file);
+  }
+  for (const file of reached) { // typed arrays are generic only since TypeScript 5.7
     writeFileSync(file, readFileSync(file, "utf8").replace(/\b(Buffer|\w+Array)<ArrayBuffer(Like)?>/g, "$1"));
   }
 }
