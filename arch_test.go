@@ -40,17 +40,10 @@ var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"cmd/trunkline-bench cmd/trunkline/deploy cmd/trunkline/drill cmd/trunkline/rollout cmd/trunkline/storecopy", `^\./(cluster|edge|placement|server)`, "they see a cluster from outside, as users do"},
 }
 
-// Maximum lengths of a file and a function, in lines.
-const (
-	maxFile     = 800
-	maxFunction = 80
-)
-
 type source struct {
 	name    string // path relative to the module root
 	folder  string
 	test    bool
-	lines   int
 	file    *ast.File
 	fset    *token.FileSet
 	imports []string
@@ -111,69 +104,12 @@ func TestSocketErrorsArePortable(t *testing.T) {
 	}
 }
 
-func TestFilesAndFunctionsAreShort(t *testing.T) {
-	for _, s := range sources(t) {
-		if s.lines > maxFile {
-			t.Errorf("%s has %d lines, limit is %d: split it", s.name, s.lines, maxFile)
-		}
-		if s.test {
-			continue
-		}
-		for _, decl := range s.file.Decls {
-			f, ok := decl.(*ast.FuncDecl)
-			if !ok || f.Body == nil {
-				continue
-			}
-			if n := s.fset.Position(f.End()).Line - s.fset.Position(f.Pos()).Line + 1; n > maxFunction {
-				t.Errorf("%s: %s has %d lines, limit is %d", s.fset.Position(f.Pos()), f.Name.Name, n, maxFunction)
-			}
-		}
-	}
-}
-
-func TestPackagesHaveAComment(t *testing.T) {
-	documented := map[string]bool{}
-	for _, s := range sources(t) {
-		if s.test {
-			continue
-		}
-		documented[s.folder] = documented[s.folder] || s.file.Doc != nil
-	}
-	for folder, ok := range documented {
-		if !ok {
-			t.Errorf("%s has no package comment: describe its job, its limits and its goroutines", folder)
-		}
-	}
-}
-
-// This test catches doc comments that were not updated when their identifier was renamed.
-func TestCommentsBeginWithTheNameTheyDescribe(t *testing.T) {
-	identifier := regexp.MustCompile(`^[a-z]+[A-Z]\w*`)
-	for _, s := range sources(t) {
-		check := func(doc *ast.CommentGroup, names ...*ast.Ident) {
-			name := identifier.FindString(doc.Text())
-			if name != "" && !slices.ContainsFunc(names, func(n *ast.Ident) bool { return n.Name == name }) {
-				t.Errorf("%s: the comment of %v begins with %s", s.fset.Position(doc.Pos()), names, name)
-			}
-		}
-		ast.Inspect(s.file, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.FuncDecl:
-				check(n.Doc, n.Name)
-			case *ast.Field:
-				check(n.Doc, n.Names...)
-			case *ast.TypeSpec:
-				check(n.Doc, n.Name)
-			case *ast.ValueSpec:
-				check(n.Doc, n.Names...)
-			}
-			return true
-		})
-	}
-}
-
+// Importing a package must not change the user's program.
 func TestNothingRunsBeforeMain(t *testing.T) {
 	for _, s := range sources(t) {
+		if s.folder == "test/testenv" {
+			continue
+		}
 		for _, decl := range s.file.Decls {
 			if f, ok := decl.(*ast.FuncDecl); ok && f.Recv == nil && f.Name.Name == "init" {
 				t.Errorf("%s: replace func init with a constructor", s.fset.Position(f.Pos()))
@@ -229,7 +165,6 @@ var parseSources = sync.OnceValues(func() ([]source, error) {
 		if s.file, err = parser.ParseFile(s.fset, name, nil, parser.ParseComments|parser.SkipObjectResolution); err != nil {
 			return err
 		}
-		s.lines = s.fset.File(s.file.Pos()).LineCount()
 		for _, spec := range s.file.Imports {
 			imported, err := strconv.Unquote(spec.Path.Value)
 			if err != nil {

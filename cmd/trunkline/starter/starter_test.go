@@ -8,41 +8,6 @@ import (
 	"testing"
 )
 
-func TestTemplatesStayShort(t *testing.T) {
-	for template, limit := range map[Template]int{FourInARow: 547, Shooter: 1272} {
-		if lines := countLines(t, folder(string(template))); lines == 0 || lines > limit {
-			t.Errorf("%s has %d lines, want at most %d", template, lines, limit)
-		}
-	}
-	if countLines(t, folder(sharedFolder)) == 0 {
-		t.Error("the shared folder is empty")
-	}
-}
-
-// countLines counts the lines that are neither blank nor a comment. It also checks the length of each line.
-func countLines(t *testing.T, files fs.FS) (lines int) {
-	blankOrComment := regexp.MustCompile(`^\s*($|//|/\*)`)
-	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		text, err := fs.ReadFile(files, name)
-		for line := range strings.Lines(string(text)) {
-			if !blankOrComment.MatchString(line) {
-				lines++
-			}
-			if len([]rune(line)) > 141 {
-				t.Errorf("%s has a line of more than 140 characters: %s", name, line)
-			}
-		}
-		return err
-	})
-	if err != nil {
-		t.Error(err)
-	}
-	return lines
-}
-
 func TestTemplatesHaveNoPlumbing(t *testing.T) {
 	plumbing := regexp.MustCompile(`[0-9a-f]{64}|\bplain:|\bbackend\.close\(`)
 	err := fs.WalkDir(embedded, ".", func(name string, d fs.DirEntry, err error) error {

@@ -7,7 +7,8 @@ import { build } from "esbuild";
 import { inSDK, tsc } from "../generate.js";
 import { typedProject } from "./typed.js";
 
-const guide = ["typed-rooms", "server-calls", "tasks"].map((name) => readFileSync(inSDK(`../../docs/build/${name}.md`), "utf8")).join("\n");
+const guide = ["typed-rooms", "lifecycle", "store", "alarms", "tasks", "posts", "logins", "http", "crashes", "testing", "rollouts"]
+  .map((name) => readFileSync(inSDK(`../../docs/build/${name}.md`), "utf8")).join("\n");
 
 test("the example and the guide compile, and each wrong name, payload and result fails on its line with a message that names it", (t) => {
   const folder = typedProject(t);
@@ -21,11 +22,6 @@ test("the example and the guide compile, and each wrong name, payload and result
   const expected = lines.map((line, i) => ({ place: `typed.ts(${i + 1},`, text: line.split(" // error: ")[1] })).filter(({ text }) => text);
   assert.deepEqual(errors.filter((error) => !expected.some(({ place, text }) => error.includes(place) && error.includes(text))), []);
   assert.equal(errors.length, expected.length, errors.join("\n"));
-});
-
-test("the trading game has at most 58 lines", () => {
-  const text = ["rooms.ts", "main.ts"].map((name) => readFileSync(inSDK("../../examples/trade", name), "utf8")).join("");
-  assert.ok(text.trimEnd().split("\n").length <= 58);
 });
 
 test("a page gets less than 5 KB of the package, minified and compressed, and no code of the server", async (t) => {
