@@ -7,12 +7,20 @@ import { defineConfig } from "vitepress";
 import { writeForModels } from "./llms.js";
 import { languageTabs, literalCode, repositoryLinks } from "./markdown.js";
 import { REPOSITORY, ROOT } from "./repository.js";
-import { readSidebar } from "./sidebar.js";
+import { movedPages, readSidebar } from "./sidebar.js";
 
 const icon = readFileSync(join(ROOT, "console/icon.svg"), "base64");
 
-/** Ranks the guides above the reference, and the internals last. It runs in the browser. @param {string} url */
-const boostDocument = (url) => (url.includes("/build/") ? 2 : url.includes("/internals/") ? 0.5 : 1);
+/** Ranks the guides above the reference. It runs in the browser. @param {string} url */
+const boostDocument = (url) => (url.includes("/reference/") ? 1 : 2);
+
+/** @type {import("vitepress").DefaultTheme.LocalSearchOptions} */
+const search = {
+  detailedView: true,
+  miniSearch: { searchOptions: { boostDocument } },
+  // The internals are for contributors, and would crowd out the pages that users need.
+  _render: (source, env, md) => (env.relativePath.startsWith("internals/") ? "" : md.render(source, env)),
+};
 
 /**
  * A plugin that keeps Vite from failing to find Vue: Vite looks for packages above docs, where there is no node_modules.
@@ -30,10 +38,11 @@ const packagesOutsideDocs = {
 
 export default defineConfig({
   title: "Trunkline",
-  description: "An edge coordinator for stateful backends",
+  description: "A self-hosted edge network for multiplayer games and other stateful backends",
   head: [["link", { rel: "icon", href: `data:image/svg+xml;base64,${icon}` }]],
   base: process.env.SITE_BASE,
   srcDir: join(ROOT, "docs"),
+  srcExclude: movedPages,
   outDir: join(ROOT, ".build/site"),
   cacheDir: join(ROOT, ".build/site-cache"),
   rewrites: { "README.md": "index.md" },
@@ -47,7 +56,7 @@ export default defineConfig({
   },
   themeConfig: {
     sidebar: readSidebar(),
-    search: { provider: "local", options: { detailedView: true, miniSearch: { searchOptions: { boostDocument } } } },
+    search: { provider: "local", options: search },
     outline: [2, 3],
     nav: [{ text: "GitHub", link: REPOSITORY }],
     editLink: { pattern: `${REPOSITORY}/edit/main/docs/:path` },

@@ -8,10 +8,17 @@ import { ROOT, onGitHub } from "./repository.js";
 
 const docs = join(ROOT, "docs");
 
+const files = readdirSync(docs, { recursive: true, encoding: "utf8" })
+  .filter((file) => file.endsWith(".md"))
+  .map((file) => file.replaceAll(sep, "/"));
+
+/** The stubs at paths that released programs print. They are for readers of the repository, so the site omits them. */
+export const movedPages = files.filter((file) => readFileSync(join(docs, file), "utf8").startsWith("# Moved\n"));
+
 /** Returns a group for each heading of the levels 2 and 3, with the links that begin its list items. Throws if a page is not listed. */
 export function readSidebar() {
   const contents = readFileSync(join(docs, "README.md"), "utf8");
-  const listed = ["README.md"];
+  const listed = ["README.md", ...movedPages];
   /** @type {Group[]} */
   const parts = [];
   /** @type {Group | undefined} */
@@ -27,8 +34,7 @@ export function readSidebar() {
     }
   }
 
-  const pages = readdirSync(docs, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".md"));
-  const missing = pages.filter((page) => !listed.includes(page.replaceAll(sep, "/")));
+  const missing = files.filter((file) => !listed.includes(file));
   if (missing.length) throw new Error(`Add these pages to a list in docs/README.md: ${missing.join(", ")}`);
   return parts;
 }

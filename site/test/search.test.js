@@ -9,10 +9,12 @@ import config from "../.vitepress/config.js";
 
 const firstPages = {
   "rpc": "build/typed-rooms",
-  "hot reload": "build/dev",
+  "hot reload": "build/testing",
   "rollback": "build/deploy",
-  "migration": "build/typed-rooms",
-  "ask another room": "build/http",
+  "migration": "build/rollouts",
+  "ask another room": "build/posts",
+  "hibernation": "build/lifecycle",
+  "high availability": "operations/database",
 };
 
 /** Loads the index as VitePress's search box does. The box does not export its default options, so they are repeated here. */
@@ -43,3 +45,9 @@ for (const [query, page] of Object.entries(firstPages)) {
     assert.ok(found[0]?.includes(`/${page}.html`), `the first results are ${found.join(", ")}`);
   });
 }
+
+test("the search omits the internals", () => {
+  const found = index.search("raft lease").map(({ id }) => id);
+  assert.ok(found.length > 0);
+  assert.deepEqual(found.filter((id) => id.includes("/internals/")), []);
+});
