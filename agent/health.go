@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -59,7 +60,7 @@ type serverHealth struct {
 
 func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
 	probe := func(ctx context.Context) error {
-		conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
+		conn, err := fakenet.Dialer(time.Second).DialContext(ctx, "tcp", addr)
 		if err == nil {
 			_ = conn.Close()
 		}
@@ -159,7 +160,7 @@ func (h *serverHealth) disconnected(grace time.Duration) {
 // isRunning opens a TCP connection to the server, and reports whether the server keeps it open for proxyDropTime or sends something. That
 // distinguishes a server that rejects a client by dropping its connection from one that has crashed.
 func (h *serverHealth) isRunning(ctx context.Context) bool {
-	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", h.addr)
+	conn, err := fakenet.Dialer(time.Second).DialContext(ctx, "tcp", h.addr)
 	if err != nil {
 		return false
 	}

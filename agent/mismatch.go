@@ -5,12 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 )
 
 const (
@@ -112,7 +113,7 @@ func (m *mismatchSearch) search(ctx context.Context) error {
 
 // refusesHTTP1 makes a TLS handshake that offers only HTTP/1.1, and reports whether the server rejects it for that protocol.
 func refusesHTTP1(ctx context.Context, addr string) bool {
-	conn, err := (&tls.Dialer{Config: &tls.Config{NextProtos: []string{"http/1.1"}}}).DialContext(ctx, "tcp", addr)
+	conn, err := (&tls.Dialer{NetDialer: fakenet.Dialer(0), Config: &tls.Config{NextProtos: []string{"http/1.1"}}}).DialContext(ctx, "tcp", addr)
 	if err == nil {
 		_ = conn.Close()
 		return false
@@ -121,9 +122,9 @@ func refusesHTTP1(ctx context.Context, addr string) bool {
 }
 
 func speaksHTTP2(ctx context.Context, addr string, isSecure bool) bool {
-	dial := new(net.Dialer).DialContext
+	dial := fakenet.Dialer(0).DialContext
 	if isSecure {
-		dial = (&tls.Dialer{Config: &tls.Config{NextProtos: []string{"h2"}}}).DialContext
+		dial = (&tls.Dialer{NetDialer: fakenet.Dialer(0), Config: &tls.Config{NextProtos: []string{"h2"}}}).DialContext
 	}
 	conn, err := dial(ctx, "tcp", addr)
 	if err != nil {
@@ -139,7 +140,7 @@ func speaksHTTP2(ctx context.Context, addr string, isSecure bool) bool {
 }
 
 func speaksTLS(ctx context.Context, addr string) bool {
-	conn, err := new(tls.Dialer).DialContext(ctx, "tcp", addr)
+	conn, err := (&tls.Dialer{NetDialer: fakenet.Dialer(0)}).DialContext(ctx, "tcp", addr)
 	if err == nil {
 		_ = conn.Close()
 	}

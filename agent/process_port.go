@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 )
 
 const (
@@ -63,7 +64,7 @@ func (r *portReservation) claim(host string) (err error) {
 
 	// Test the port by connecting to it, and count it as free if that fails. Listening would be unsafe, because a fork on another thread
 	// could keep a copy of the listening socket, which would pass for the room's process.
-	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, r.port), portCheckTimeout())
+	conn, err := fakenet.Dialer(portCheckTimeout()).Dial("tcp", net.JoinHostPort(host, r.port))
 	if err != nil {
 		return nil
 	}

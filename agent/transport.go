@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -44,7 +45,7 @@ type httpConn struct {
 }
 
 func dialHTTP(ctx context.Context, network, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: serverTimeout}).DialContext(ctx, network, addr)
+	conn, err := fakenet.Dialer(serverTimeout).DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 )
 
 const (
@@ -34,7 +36,7 @@ func newFetcher(allowHosts []string) *fetcher {
 		allowedHosts:       make(map[string]bool, len(allowHosts)),
 		timeout:            fetchTimeout,
 		publicClient:       newClient(refusePrivate),
-		unrestrictedClient: newClient(nil),
+		unrestrictedClient: newClient(fakenet.RejectFakeTime),
 	}
 
 	for _, host := range allowHosts {
@@ -69,7 +71,7 @@ func newClient(control func(network, address string, c syscall.RawConn) error) *
 
 // refusePrivate is a dialer's Control hook that returns an error for an address outside the public internet. Backends choose the issuer
 // URLs. Without this check, a backend could make the node send requests to its private network or cloud metadata service.
-func refusePrivate(_, address string, _ syscall.RawConn) error {
+func refusePrivate(network, address string, c syscall.RawConn) error {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return fmt.Errorf("dial %q: invalid address, want IP:PORT", truncateForLog(address))
@@ -77,7 +79,7 @@ func refusePrivate(_, address string, _ syscall.RawConn) error {
 	if isPrivate(at.Addr()) {
 		return fmt.Errorf("dial %s: private address; allow the host with --issuer-hosts", at)
 	}
-	return nil
+	return fakenet.RejectFakeTime(network, address, c)
 }
 
 // These are the IPv6 ranges of NAT64 and 6to4. Their addresses embed an IPv4 address, which may be private.

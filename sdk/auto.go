@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/network/websocket"
 	"github.com/trunkline-edge/trunkline/sdk/internal/dial"
 )
@@ -124,7 +125,8 @@ func (r *regionList) list() []string {
 // fetchRegions gets the list of regions from /discovery/v2/ping of the node at u, within measureTimeout. It returns the URL of one node in
 // each region, with u's scheme and, unless the region names its own, u's path prefix.
 func (r *regionFinder) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, err error) {
-	client := &http.Client{Timeout: measureTimeout, Transport: &http.Transport{TLSClientConfig: r.dialer.TLSFor(u)}}
+	transport := &http.Transport{DialContext: fakenet.Dialer(0).DialContext, TLSClientConfig: r.dialer.TLSFor(u)}
+	client := &http.Client{Timeout: measureTimeout, Transport: transport}
 	defer client.CloseIdleConnections() // also cancels an unfinished dial
 
 	var list []struct {

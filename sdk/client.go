@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/protocol/redial"
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
@@ -218,7 +219,7 @@ func assembleClient(cfg ClientConfig, app wire.AppID) *Client {
 		App: cfg.App, TLS: dial.TLSOrDefault(cfg.TLS, cfg.RootCAs), TCP: cfg.Dial, QUICTokens: dial.NewTokenStore(), CloseError: newCloseError,
 	}
 	if cfg.Dial == nil {
-		c.dialer.TCP = new(net.Dialer).DialContext
+		c.dialer.TCP = fakenet.Dialer(0).DialContext
 	}
 
 	c.queue.init(cfg.Keep)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 )
 
 // Network creates the sockets between nodes. Tests replace it with a simulated network.
@@ -23,7 +25,7 @@ const (
 // OS returns the network of the operating system, whose TCP connections have keepalive turned on.
 func OS() Network {
 	alive := net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveInterval, Count: keepAliveCount}
-	return osNetwork{net.ListenConfig{KeepAliveConfig: alive}, net.Dialer{KeepAliveConfig: alive}}
+	return osNetwork{net.ListenConfig{KeepAliveConfig: alive}, net.Dialer{KeepAliveConfig: alive, Control: fakenet.RejectFakeTime}}
 }
 
 type osNetwork struct {

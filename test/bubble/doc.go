@@ -10,8 +10,8 @@
 //
 // Call t.Run and t.Parallel outside of Test. For distances and cuts, put the nodes and roles on the hosts of faultnet.InMemory.
 //
-// Whatever the test connects by itself must use the network in memory, or it gets "connection refused" from the real one. A client takes
-// memnet.DialFunc, a request takes Node.HTTPClient, and a backend takes its context from harness.Go.
+// The test's own connections must use the in-memory network, because dialing a real socket panics. A client takes memnet.DialFunc,
+// a request takes Node.HTTPClient, and a backend takes its context from harness.Go.
 //
 // A backend that the test kills is a harness.PortableRole, such as storedBackend in test/cluster. Its fields are copied, so backends
 // share a store as the path of a harness.MemoryDir.

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
@@ -181,7 +182,9 @@ func (n *Node) HTTPClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: n.Host.Dial, DisableKeepAlives: true, ResponseHeaderTimeout: 12 * time.Second}}
 }
 
-var loopback = &http.Transport{MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Second, ResponseHeaderTimeout: Timeout}
+var loopback = &http.Transport{
+	DialContext: fakenet.Dialer(0).DialContext, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Second, ResponseHeaderTimeout: Timeout,
+}
 
 // Do sends an HTTP request and returns the response's status and body. If the request fails, Do returns 0 and the error
 // text.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 )
 
 // PortableRole is a Role that can also run in fake time, because it reaches the operating system only through a System. Its Run is
@@ -47,7 +49,7 @@ func (thisProcess) PID() int                                    { return os.Getp
 func (thisProcess) Log() *slog.Logger                           { return slog.New(slog.NewTextHandler(os.Stderr, nil)) }
 
 func (thisProcess) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, network, address)
+	return fakenet.Dialer(0).DialContext(ctx, network, address)
 }
 
 // UntilSignal returns a context that ends with that of sys, or when the process gets the signal.

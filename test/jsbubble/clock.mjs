@@ -2,6 +2,7 @@
 // node:test would not do, because they leave out performance.now, and do not tell when the next timer is due.
 
 import { syncBuiltinESMExports } from "node:module";
+import { Socket } from "node:net";
 import promises from "node:timers/promises";
 
 const realImmediate = globalThis.setImmediate;
@@ -88,6 +89,13 @@ Object.assign(promises, { setTimeout: sleep, setImmediate: () => new Promise((re
 syncBuiltinESMExports();
 Date.now = () => now;
 performance.now = () => now - origin;
+
+// The error is also thrown outside the caller, which would otherwise catch it and retry.
+Socket.prototype.connect = () => {
+  const error = new Error("a test in fake time dialed a real socket");
+  realImmediate(() => { throw error; });
+  throw error;
+};
 
 /** Resolves when the process has nothing to do but wait for timers. */
 export async function idle() {

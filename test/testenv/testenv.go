@@ -1,5 +1,5 @@
-// Package testenv has the helpers that the tests of all packages share. It imports only the standard library and works inside a
-// synctest bubble. Its goroutines end with their test. It also reads the environment variables that configure the tests:
+// Package testenv has the helpers that the tests of all packages share. It imports only the standard library and fakenet, and works
+// inside a synctest bubble. Its goroutines end with their test. It also reads the environment variables that configure the tests:
 //
 //	TRUNKLINE_SOAK=1          longer scenarios and random seeds
 //	TRUNKLINE_SEED=N          the seed of a run to repeat

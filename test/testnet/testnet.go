@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -33,7 +34,7 @@ func ListenUDP(t testing.TB) *net.UDPConn {
 // Dial connects to a TCP address.
 func Dial(t testing.TB, address string) net.Conn {
 	t.Helper()
-	conn, err := net.Dial("tcp", address)
+	conn, err := fakenet.Dialer(0).Dial("tcp", address)
 	testenv.Check(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn

@@ -37,5 +37,5 @@ func (osHost) Listen(addr string) (net.Listener, error) { return net.Listen("tcp
 func (osHost) ListenPacket(addr string) (net.PacketConn, error) { return net.ListenPacket("udp", addr) }
 
 func (osHost) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return Dialer(0).DialContext(ctx, "tcp", addr)
 }

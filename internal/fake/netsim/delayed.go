@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 )
 
 const (
@@ -34,7 +35,7 @@ type From struct {
 
 // Dial opens a TCP connection from f.IP.
 func (f From) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: f.IP}}
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: f.IP}, Control: fakenet.RejectFakeTime}
 	return d.DialContext(ctx, "tcp", addr)
 }
 

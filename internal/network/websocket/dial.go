@@ -20,6 +20,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
 )
 
@@ -99,7 +100,7 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	}
 
 	if o.Dial == nil {
-		o.Dial = (&net.Dialer{Timeout: o.ConnectTimeout}).DialContext
+		o.Dial = fakenet.Dialer(o.ConnectTimeout).DialContext
 	}
 	nc, err := o.Dial(ctx, "tcp", cmp.Or(o.Addr, Addr(u)))
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/internal/network/quicsize"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -57,7 +58,7 @@ type mark struct {
 
 func (d *Dialer) connectQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config) (Transport, error) {
 	// Select a routable address of the host by dialing a UDP socket, which sends no packets and is closed at once.
-	unused, err := new(net.Dialer).DialContext(ctx, "udp", u.Host)
+	unused, err := fakenet.Dialer(0).DialContext(ctx, "udp", u.Host)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
