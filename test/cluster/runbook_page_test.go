@@ -27,12 +27,26 @@ type runbook struct {
 
 var commandPattern = regexp.MustCompile(`(?m)^ *(?:\$ )?((?:\w+=\S+ )?(?:trunkline|cp|rm|mv|mkdir|cd) .*?)(?: +#.*)?$`)
 
-// openRunbook reads a runbook up to the heading end, if that is set.
-func openRunbook(t *testing.T, name, end string) *runbook {
+// openRunbook reads the part of a page between two headings. An empty heading stands for the page's start or end.
+func openRunbook(t *testing.T, name, start, end string) *runbook {
 	t.Parallel()
 	data, err := os.ReadFile(filepath.Join("../../docs/operations", name))
 	harness.Check(t, err)
-	text, _, _ := strings.Cut(strings.ReplaceAll(string(data), "\\\n", ""), "\n"+cmp.Or(end, "\x00"))
+	text := strings.ReplaceAll(string(data), "\\\n", "")
+	find := func(heading string) int {
+		i := strings.Index(text, "\n"+heading+"\n")
+		if i < 0 {
+			t.Fatalf("%s has no heading %q", name, heading)
+		}
+		return i
+	}
+	if start != "" {
+		text = text[find(start):]
+	}
+	if end != "" {
+		text = text[:find(end)]
+	}
+
 	p := &runbook{t: t, used: map[string]bool{}, dir: t.TempDir()}
 	for i, block := range strings.Split(text, "```") {
 		for _, match := range commandPattern.FindAllStringSubmatch(block, -1) {

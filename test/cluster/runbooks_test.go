@@ -14,7 +14,7 @@ import (
 
 // Proves rule 24.7.
 func TestRunbookBackupRotationAndRestore(t *testing.T) {
-	p := openRunbook(t, "backup.md", "")
+	p := openRunbook(t, "backup.md", "## Back up the cluster", "## Recover from lost quorum")
 	nodes, app := p.startCluster("")
 	n, others := nodes[1], harness.Cluster{nodes[0], nodes[2]}
 	harness.Backend{App: app, Name: "b"}.Attach(t, n)
@@ -54,7 +54,7 @@ func TestRunbookBackupRotationAndRestore(t *testing.T) {
 }
 
 func TestRunbookLostQuorum(t *testing.T) {
-	p := openRunbook(t, "lost-quorum.md", "")
+	p := openRunbook(t, "backup.md", "## Recover from lost quorum", "")
 	nodes, app := p.startCluster("")
 	n := nodes[1]
 	p.examples = []string{"APP", "game"}
@@ -78,7 +78,7 @@ func TestRunbookLostQuorum(t *testing.T) {
 }
 
 func TestRunbookLeaveRemoveAndRevoke(t *testing.T) {
-	p := openRunbook(t, "leave.md", "")
+	p := openRunbook(t, "join.md", "## Remove a node", "## Try a cluster locally") // `trunkline dev` has fixed ports
 	nodes, _ := p.startCluster("")
 	n, last := nodes[1], nodes[2]
 	p.run(last, "trunkline leave", "edge-3", "left")
@@ -99,7 +99,7 @@ func TestRunbookLeaveRemoveAndRevoke(t *testing.T) {
 }
 
 func TestRunbookJoinAndProfile(t *testing.T) {
-	p := openRunbook(t, "join.md", "## On one laptop") // `trunkline dev` has fixed ports
+	p := openRunbook(t, "join.md", "", "## Drain a node")
 	nodes := harness.Cluster{newListedNode(t, "edge-1", ""), newListedNode(t, "edge-2", ""), newListedNode(t, "edge-3", "")}
 	// serve takes a node's flags from the page. Its own addresses replace the certificate.
 	serve := func(n *harness.Node, part string) {
@@ -132,7 +132,7 @@ func TestRunbookJoinAndProfile(t *testing.T) {
 }
 
 func TestRunbookUpgradeAndRollBack(t *testing.T) {
-	p := openRunbook(t, "upgrade.md", "")
+	p := openRunbook(t, "upgrade.md", "", "")
 	released, _ := buildRelease(t)
 	nodes, app := p.startCluster(released)
 	n := nodes[1]
