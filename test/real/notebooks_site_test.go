@@ -16,11 +16,11 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// notebooksPage is the text of docs/build/notebooks.md.
+// notebooksPage is the text of docs/build/processes.md.
 type notebooksPage string
 
 func readNotebooksPage(t *testing.T) notebooksPage {
-	text, err := os.ReadFile("../../docs/build/notebooks.md")
+	text, err := os.ReadFile("../../docs/build/processes.md")
 	harness.Check(t, err)
 	return notebooksPage(text)
 }
@@ -30,7 +30,7 @@ func (p notebooksPage) command(t *testing.T, text string) []string {
 	t.Helper()
 	match := regexp.MustCompile(`(?m)^trunkline (.*` + regexp.QuoteMeta(text) + `.*)$`).FindStringSubmatch(string(p))
 	if match == nil {
-		t.Fatalf("notebooks.md has no command with %q", text)
+		t.Fatalf("processes.md has no command with %q", text)
 	}
 	return strings.Fields(strings.ReplaceAll(match[1], "'", ""))
 }

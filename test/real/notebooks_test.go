@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The tests of this file follow docs/build/notebooks.md. They are not parallel, because Python and Chromium keep the processors busy,
+// The tests of this file follow docs/build/processes.md. They are not parallel, because Python and Chromium keep the processors busy,
 // and other tests would miss their heartbeats.
 
 const streamlitUpload = `(() => {
