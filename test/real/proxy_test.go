@@ -94,14 +94,14 @@ func (p proxy) HTTPClient(t *testing.T, from string) *http.Client {
 	return &http.Client{Transport: transport, Timeout: harness.Timeout}
 }
 
-// recipe returns the code block of the load balancers' page that begins with the given lines, without them.
+// recipe returns the code block of network.md that begins with the given lines, without them.
 func recipe(t *testing.T, start string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/operations/load-balancers.md")
+	page, err := os.ReadFile("../../docs/operations/network.md")
 	harness.Check(t, err)
 	_, rest, ok := strings.Cut(string(page), "```\n"+start+"\n")
 	if !ok {
-		t.Fatalf("load-balancers.md has no block that begins with %q", start)
+		t.Fatalf("network.md has no block that begins with %q", start)
 	}
 	block, _, _ := strings.Cut(rest, "```")
 	return block
