@@ -35,7 +35,7 @@ auth-zone:
 `
 
 // startResolver runs unbound on host, with a root zone that delegates to the nodes. It obtains the delegation records with
-// the dig command from docs/operations/dns.md.
+// the dig command from docs/operations/anycast.md.
 func (w *scenario) startResolver(host *faultnet.Host) {
 	t, dir := w.t, w.t.TempDir()
 	var records []byte
