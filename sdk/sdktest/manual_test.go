@@ -17,7 +17,7 @@ import (
 func TestManualCatchesAJoinThatIsNotSafeToRepeat(t *testing.T) {
 	page, err := os.ReadFile("../../docs/build/testing.md")
 	testenv.Check(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## Go\n")
+	_, section, _ := strings.Cut(string(page), "\n### Go\n")
 	blocks := regexp.MustCompile("(?s)```(?:go|diff)\n(.*?)```").FindAllStringSubmatch(section, -1)
 	faulty := blocks[0][1]
 	mended := faulty
