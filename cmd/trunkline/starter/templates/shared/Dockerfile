@@ -1,9 +1,9 @@
-# The game's backend. It needs no open port. compose.yaml runs it with a node and a database; for a node that runs elsewhere:
+# The game's backend, which needs no open ports. compose.yaml runs it with a node and a database. To use a node that runs elsewhere:
 #
 #   docker build -t game .
 #   docker run -d --init --restart always --stop-timeout 40 --env-file game.env -v game:/rooms game
 #
-# game.env has NODE_URL=https://game.example.com and APP_SECRET. This writes the page of the same build, for the node's --static:
+# In game.env, set NODE_URL=https://game.example.com and APP_SECRET. To export the matching web client for the node's --static flag:
 #
 #   docker build --target page --output dist/web .
 FROM node:24-trixie-slim AS build

@@ -1,10 +1,10 @@
-# The whole game: a node that serves the page, a backend, and PostgreSQL for the saved rooms.
+# The whole game: a node that serves the web client, a backend, and PostgreSQL for room state.
 #
 #   docker compose up                                       # then play at http://localhost:8080
-#   docker compose up --build --detach --no-deps backend    # a new backend, while the players stay connected
-#   docker compose up --build --detach --no-deps page       # a new page
+#   docker compose up --build --detach --no-deps backend    # update the backend; players stay connected
+#   docker compose up --build --detach --no-deps page       # update the web client
 #
-# The secrets come from the file .env, which git ignores. To go public, see
+# Secrets come from .env, which git ignores. To host the game publicly, see
 # https://github.com/trunkline-edge/trunkline/blob/main/docs/build/containers.md
 services:
   node:
@@ -20,7 +20,7 @@ services:
     restart: unless-stopped
     stop_grace_period: 30s
 
-  # This service copies the built page into the node's folder, and ends.
+  # Copies the built web client to the volume that the node serves, then exits.
   page:
     build: {context: ., target: build}
     command: [sh, deploy/publish-page.sh, dist/web, /page]
@@ -34,12 +34,12 @@ services:
       NODE_URL: http://node:8080
       APP_SECRET: ${APP_SECRET}
       DATABASE_URL: postgres://postgres@postgres:5432/postgres
-      # In the URL, the password would need percent-encoding.
+      # Passed separately, because the URL would need it percent-encoded.
       PGPASSWORD: ${POSTGRES_PASSWORD}
     depends_on:
       node: {condition: service_healthy}
       postgres: {condition: service_healthy}
-    # A backend has no port to ask. It is healthy while it has a connection (state 01) to the node's port 8080 (1F90).
+    # The backend has no port to probe, so check for an established connection (state 01) to the node's port 8080 (hex 1F90).
     healthcheck: {test: [CMD, grep, -qs, ":1F90 01 ", /proc/net/tcp, /proc/net/tcp6], interval: 5s, start_period: 30s}
     restart: unless-stopped
     stop_grace_period: 40s
@@ -49,7 +49,7 @@ services:
     environment:
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:?add POSTGRES_PASSWORD to the file .env, with 32 random letters and digits}
     volumes: ["postgres:/var/lib/postgresql"]
-    # While the image creates the database, its server listens only on a socket, so the check uses TCP.
+    # Check over TCP, because the temporary server that initializes the database listens only on a Unix socket.
     healthcheck: {test: [CMD, pg_isready, --host, 127.0.0.1, --username, postgres], interval: 5s, start_period: 60s}
     restart: unless-stopped
     stop_grace_period: 30s

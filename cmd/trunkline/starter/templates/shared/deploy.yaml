@@ -1,9 +1,9 @@
-# `npm run deploy` puts the game on these hosts: https://github.com/trunkline-edge/trunkline/blob/main/docs/build/deploy.md
+# `npm run deploy` deploys to these hosts. See https://github.com/trunkline-edge/trunkline/blob/main/docs/build/deploy.md
 
 domain: # such as game.example.com
-email: # for Let's Encrypt, whose terms you accept by setting it
+email: # for Let's Encrypt; setting it accepts their terms
 
-# Servers with Debian 13 or Ubuntu 26.04. The first one also runs PostgreSQL, unless you set DATABASE_URL.
+# Servers running Debian 13 or Ubuntu 26.04. The first one also runs PostgreSQL, unless you set DATABASE_URL.
 hosts:
   # - { ssh: root@203.0.113.1, region: fra }
   # - { ssh: root@198.51.100.1, region: iad }
@@ -12,5 +12,5 @@ hosts:
 # With several regions, delegate a DNS zone to the hosts, so that each player connects to the nearest one.
 # zone: play.example.com
 
-# The first host makes a daily backup, and keeps it for this many days.
+# The first host takes daily backups, and keeps them for this many days.
 # backups: 7

@@ -1,5 +1,5 @@
-// Runs a Trunkline node, the backend and Vite. --port sets the page's port, --host opens the page to your network, and --inspect lets a
-// debugger attach to the backend. --lag, --jitter and --loss go to the node, which then simulates a bad network.
+// Runs a Trunkline node, the backend and Vite. --port sets Vite's port, --host exposes the game to your network, and --inspect lets a
+// debugger attach to the backend. --lag, --jitter and --loss make the node simulate a bad network.
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -18,14 +18,14 @@ mkdirSync(".trunkline/rooms", { recursive: true });
 const node = startNode(await findProgram());
 let backend: ChildProcess | undefined;
 
-// However this script ends, the node and the backend end with it.
+// Stop the node and the backend when this script exits.
 process.on("exit", () => {
   backend?.kill("SIGKILL");
   node.kill();
 });
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit());
 
-// Wait for the node's ports, and put the settings of the backend and Vite into the environment.
+// The backend and Vite read their settings from the environment.
 const ports = await awaitPorts();
 const nodeUrl = `http://${ports.client[0]}`;
 Object.assign(process.env, { NODE_URL: nodeUrl, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
@@ -51,7 +51,7 @@ function startNode(program: string) {
   return child;
 }
 
-/** Waits until the node has written the addresses on which it listens to a file, deletes that file, and returns the addresses. */
+/** Waits for the node to report its listen addresses, and returns them. */
 async function awaitPorts() {
   while (!existsSync(portsFile)) await sleep(50);
 
@@ -60,11 +60,11 @@ async function awaitPorts() {
   return addresses;
 }
 
-/** Starts Vite, which serves the page, and forwards the path /node to the node, so that other devices reach the node too. */
+/** Starts Vite, which serves the client and proxies /node, so that other devices can reach the node too. */
 async function startVite() {
   const toNode = { target: nodeUrl, ws: true, rewrite: (path: string) => path.slice("/node".length) };
   const proxy = {
-    // Vite cannot forward WebTransport. With `changeOrigin`, the node tells the page its own address for that.
+    // Vite cannot proxy WebTransport. `changeOrigin` makes the node advertise its own address instead.
     "/node/webtransport.json": { ...toNode, changeOrigin: true },
     "/node/": toNode,
   };
@@ -103,15 +103,15 @@ async function scanBackend() {
       configFile: false, envDir: false, logLevel: "silent", plugins: [tracker],
       resolve: { tsconfigPaths: true }, build: { ssr: "server/main.ts", write: false },
     });
-  } catch { // the backend reports the error itself, and the fix may be a new file or package
+  } catch { // the backend reports the error; watch for a new file or package that fixes it
     for (const path of [...importDirectories, "package.json"]) track(path);
   }
   return versions;
 }
 
 /**
- * Starts the backend, and restarts it after each edit of its files, and a second after each exit. If it fails within 3 s of its start,
- * only an edit restarts it. It polls, because `fs.watch` loses track of a file or directory that an editor or git replaces.
+ * Runs the backend, and restarts it after an edit, or a second after it exits. If it fails within 3 s of starting, it waits for an edit.
+ * This polls, because `fs.watch` loses track of files and directories that an editor or git replaces.
  */
 async function keepBackendRunning() {
   const args = [...inspect ? ["--inspect"] : [], "--import", "tsx", "server/main.ts"];
@@ -129,8 +129,8 @@ async function keepBackendRunning() {
     console.log(`The backend is process ${child.pid}.`);
 
     const edited = new Promise<void>((resolve) => onEdit = resolve).then(() => sleep(100)); // an editor may save in several steps
-    void edited.then(() => child.kill(inspect ? "SIGKILL" : "SIGTERM")); // at a breakpoint, the backend cannot handle SIGTERM
-    void edited.then(() => sleep(3000)).then(() => child.kill("SIGKILL")); // nor in an endless loop
+    void edited.then(() => child.kill(inspect ? "SIGKILL" : "SIGTERM")); // a backend paused at a breakpoint cannot handle SIGTERM
+    void edited.then(() => sleep(3000)).then(() => child.kill("SIGKILL")); // nor can one in an infinite loop
     const code = await new Promise((resolve) => child.on("exit", resolve));
 
     const failedToStart = code && Date.now() - started < 3000;

@@ -1,5 +1,5 @@
-# The game's Trunkline node, which keeps the players' connections. The image has none of the game's code, so a new release of the game
-# does not replace it. It needs a volume at /data, and the app's secret in the variable TRUNKLINE_DECLARE_APP_SECRET.
+# The Trunkline node, which holds the players' connections. The image contains no game code, so releasing the game does not replace it.
+# It needs a volume at /data, and the app secret in TRUNKLINE_DECLARE_APP_SECRET.
 FROM node:24-trixie-slim AS build
 WORKDIR /game
 COPY . .
@@ -11,13 +11,13 @@ RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
 RUN useradd --uid 1000 trunkline && install -d -o trunkline /data
 COPY --from=build /trunkline /usr/local/bin/trunkline
 ENV TRUNKLINE_NODE_ID=node-1 TRUNKLINE_DATA_DIR=/data/node
-# A page's default app is that of `trunkline dev`. Here it has a secret of its own.
+# Clients default to the app ID of `trunkline dev`, so reuse that ID, with your own secret.
 ENV TRUNKLINE_DECLARE_APP=game TRUNKLINE_DECLARE_APP_ID=dev
-# Players and backends use plain HTTP on port 8080, so a public host needs a proxy that terminates TLS, or other settings.
+# Players and backends use plain HTTP on port 8080. On a public host, add a TLS-terminating proxy or change these settings.
 ENV TRUNKLINE_TLS=off TRUNKLINE_CLIENT_ADDR=:8080
-# The node is alone, so nobody needs the ports between nodes, and players have no other node to move to when it stops.
+# This is a single node, so the cluster ports stay on loopback, and there is no other node to drain players to.
 ENV TRUNKLINE_GOSSIP_ADDR=127.0.0.1:7946 TRUNKLINE_NODE_ADDR=127.0.0.1:7947 TRUNKLINE_ANNOUNCE_NODES=false TRUNKLINE_DRAIN=2s
-# Commands such as `trunkline rooms` work inside the container.
+# Lets commands such as `trunkline rooms` work inside the container.
 ENV TRUNKLINE_ADMIN_ADDR=unix:/tmp/admin.sock TRUNKLINE_ADMIN=unix:/tmp/admin.sock
 EXPOSE 8080
 USER trunkline

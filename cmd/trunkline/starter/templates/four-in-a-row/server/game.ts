@@ -1,24 +1,24 @@
-// The rules of four in a row: the board, the turns and the winning lines. Both the backend and the page import this file.
+// The rules of four in a row, shared by the backend and the client.
 
 export const COLUMNS = 7, ROWS = 6;
 
-/** How long a player may think, and how long a finished match shows its result. */
+/** How long a turn lasts, and how long a finished match shows its result. */
 export const TURN_MS = 30_000, RESULT_MS = 5000;
 
-/** How long an invitation waits for an absent host, and then for the first move. The host may be in another app, sending the link. */
+/** How long an invitation waits for an absent host, and then for the first move. The host may be in another app, sharing the link. */
 export const INVITE_MS = 300_000;
 
 export const MAX_NAME_LENGTH = 30;
 
-/** The game's version. Raise it when a room's state or view changes shape. Saved rooms then pass through `migrate`, and pages reload. */
+/** Increment this when a room's state or view changes shape. Saved rooms then go through `migrate`, and open clients reload. */
 export const VERSION = 1;
 
 export type User = { user: string; name: string };
 export type Player = User & { online: boolean };
 
 export type Game = {
-  players: User[]; // a player's index is her seat
-  columns: number[][]; // each column lists the seats of its discs, from the bottom
+  players: User[]; // indexed by seat
+  columns: number[][]; // the seat that owns each disc, bottom to top
   moves: number;
   byInvitation?: boolean;
   result?: string;
@@ -31,15 +31,15 @@ const DIRECTIONS = [[1, 0], [0, 1], [1, 1], [1, -1]];
 
 export const newGame = (): Game => ({ players: [], columns: Array.from({ length: COLUMNS }, () => []), moves: 0 });
 
-/** Returns the number of the cell in column `x` and row `y`. The cells are counted column by column, from the bottom. */
+/** Returns the index of the cell at column `x` and row `y`, counting column by column from the bottom. */
 export const cell = (x: number, y: number) => x * ROWS + y;
 
-/** Returns the seat that moves next, 0 or 1. Seat 0 begins. */
+/** Returns the seat that moves next, 0 or 1. Seat 0 goes first. */
 export const turnOf = (game: { moves: number }) => game.moves % 2;
 
 export const hasSpace = (game: Game, x: number) => game.columns[x]?.length < ROWS;
 
-/** Drops the next disc into column `x`, and marks it and any winning line. If that ends the game, returns a text with the result. */
+/** Drops the next disc into column `x`, and marks it and any winning line. Returns the result if the move ends the game. */
 export function play(game: Game, x: number) {
   const seat = turnOf(game);
   const y = game.columns[x].length;
@@ -54,7 +54,7 @@ export function play(game: Game, x: number) {
   if (game.moves === COLUMNS * ROWS) return "A draw";
 }
 
-/** Returns the cells that follow the disc at `x` and `y` in one direction, for as long as their discs are the same player's. */
+/** Returns the run of same-player discs that extends from `x`, `y` in one direction, excluding that cell. */
 function sameDiscs(game: Game, x: number, y: number, dx: number, dy: number) {
   const seat = game.columns[x][y];
   const cells: number[] = [];

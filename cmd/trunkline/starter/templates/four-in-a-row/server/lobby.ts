@@ -1,11 +1,11 @@
-// The lobby lists the open matches, and gives out their seats. Its functions run one at a time, so no seat is given twice.
+// The lobby lists open matches and does the matchmaking. Its functions run one at a time, so no seat is assigned twice.
 import { randomBytes } from "node:crypto";
 import { Room, call, caller, refuse } from "@trunkline/rooms";
 import { z } from "zod";
 import { type Player, type User, MAX_NAME_LENGTH, VERSION } from "./game.ts";
 import { Match } from "./match.ts";
 
-/** A match is `reserved` while its free seat is for whoever has the invite link. */
+/** A `reserved` match holds its free seat for whoever has the invite link. */
 type Listing = { id: string; region: string; players: Player[]; reserved?: boolean };
 
 /** How often the lobby pairs waiting players across regions. */
@@ -17,17 +17,17 @@ export class Lobby extends Room {
 
   view() {
     const own = this.#ownMatch();
-    const matches = this.state.matches.filter((match) => !match.reserved || match.id === own?.id); // the ID is the invitation
+    const matches = this.state.matches.filter((match) => !match.reserved || match.id === own?.id); // knowing the ID is enough to join
     return { matches, name: this.#player().name };
   }
 
   join() {
-    if (this.id) return refuse("only-one-lobby"); // each other ID would open another lobby
+    if (this.id) return refuse("only-one-lobby"); // any other ID would create a second lobby
   }
 
-  leave() { delete this.state.newNames[this.user]; } // the user's next connection has the name in its login
+  leave() { delete this.state.newNames[this.user]; } // the user's next token carries the new name
 
-  /** Returns the ID of the user's match. It drops an unused invitation, and joins a player in the same region or opens a match. */
+  /** Returns the user's match ID. Cancels an unused invitation, then joins a player in the same region or opens a new match. */
   find = call(() => {
     const own = this.#ownMatch();
     if (own && !own.reserved) return own.id;
@@ -37,16 +37,16 @@ export class Lobby extends Room {
     return nearby ? this.#takeSeat(nearby, this.#player()) : this.#openMatch();
   });
 
-  /** Like `find`, but opens a match that only its link leads to. */
+  /** Like `find`, but opens a private match that can be joined only through its link. */
   invite = call(() => {
     const own = this.#ownMatch();
     if (own?.reserved || own?.players.length === 2) return own.id;
     if (own) this.#cancel(own);
 
     return this.#openMatch({ reserved: true });
-  }, { rateLimit: { calls: 5, per: 60_000 } }); // alternating with `find` would otherwise open rooms without limit
+  }, { rateLimit: { calls: 5, per: 60_000 } }); // otherwise, alternating with `find` could create unlimited rooms
 
-  /** Takes the free seat of a particular match, unless the user already has an opponent. */
+  /** Takes the free seat in a specific match, unless the user already has an opponent. */
   sit = call(z.string(), (id) => {
     const match = this.#listing(id), own = this.#ownMatch();
     if (match?.players.length !== 1 || own?.id === id || own?.players.length === 2) return refuse("no-seat");
@@ -65,7 +65,7 @@ export class Lobby extends Room {
     this.post(Match, own.id).rename(this.#player());
   });
 
-  /** Pairs the players who found nobody in their own region. The later one of each pair moves to the earlier one's match. */
+  /** Pairs up players who found no opponent in their own region. The later player moves to the earlier one's match. */
   alarm() {
     const waiting = this.#waiting();
     while (waiting.length >= 2) {
@@ -78,7 +78,7 @@ export class Lobby extends Room {
     if (this.#unpaired().length >= 2) this.alarmAt = Date.now() + PAIR_EVERY_MS; // a player who is away may come back
   }
 
-  // Matches post to `setOnline` when a player comes or goes, and to `unlist` when they end. Pages cannot reach these, as they are no calls.
+  // A match posts to `setOnline` when a player joins or leaves, and to `unlist` when it ends. Clients can reach only calls, not methods.
   setOnline(id: string, user: string, online: boolean) {
     const player = this.#listing(id)?.players.find((player) => player.user === user);
     if (player) player.online = online;
@@ -113,7 +113,7 @@ export class Lobby extends Room {
     return this.state.matches.filter(({ players, reserved }) => players.length === 1 && !reserved);
   }
 
-  /** Returns the unpaired matches whose player is online both there and in the lobby. */
+  /** Returns the unpaired matches whose player is online in both the match and the lobby. */
   #waiting() {
     return this.#unpaired().filter(({ players: [first] }) => first.online && this.online.includes(first.user));
   }

@@ -2,6 +2,7 @@ import { serve } from "@trunkline/rooms";
 import { rooms } from "./rooms.ts";
 import { store } from "./store.ts";
 
-// A function that hangs fails, instead of blocking its room. A deploy tries `join` and `tick` on copies of running rooms, so guard any
-// outside effects in them with `isDryRun()`. `inspect` lets operators read and edit rooms; only `npm run dev` sets INSPECT by default.
+// `functionTimeout` fails a hung function so that it cannot block its room.
+// `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
+// `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
 serve(rooms, { store, functionTimeout: 15_000, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { type User, INVITE_MS, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
 import { Lobby } from "./lobby.ts";
 
-/** One game between two players. Everyone else who joins the room watches. */
+/** One game between two players. Anyone else who joins is a spectator. */
 export class Match extends Room {
   static optimistic = true; // players see a move before it is saved; remove this if your game reveals secrets or random draws
   version = VERSION;
@@ -15,7 +15,7 @@ export class Match extends Room {
     return { ...this.state, players, seat: this.#seat(), timeLeft };
   }
 
-  /** Makes a move, and ends the match or restarts the clock. `moves` counts the earlier moves, so that a page can safely repeat one. */
+  /** Plays a move. `moves` is the number of moves so far, which makes it safe for a client to resend one. */
   drop = call(z.object({ column: z.int(), moves: z.int() }), ({ column, moves }) => {
     const game = this.state;
     if (game.result || game.players.length < 2) return refuse("not-running");
@@ -46,7 +46,7 @@ export class Match extends Room {
     if (player) player.name = name;
   }
 
-  cancel() { this.delete(); } // the only player has moved to another match
+  cancel() { this.delete(); } // the only player moved to another match
 
   join() { this.post(Lobby).setOnline(this.id, this.user, true); }
 
@@ -54,7 +54,7 @@ export class Match extends Room {
     this.post(Lobby).setOnline(this.id, this.user, false);
 
     const awaitsOpponent = this.state.players.length === 1 && !this.state.result;
-    if (awaitsOpponent && this.#seat() === 0) this.#restartClock(); // the only player may just be reloading her page
+    if (awaitsOpponent && this.#seat() === 0) this.#restartClock(); // the only player may just be reloading
   }
 
   alarm() {
@@ -71,7 +71,7 @@ export class Match extends Room {
     }
   }
 
-  /** Reports whether no time may run out: the only player is online and awaits an opponent, or all connected pages have another version. */
+  /** Whether the clock must not run out: the only player is online and waiting for an opponent, or every connected client is outdated. */
   #isWaiting() {
     if (this.state.players.length === 1) return this.online.includes(this.state.players[0].user);
 

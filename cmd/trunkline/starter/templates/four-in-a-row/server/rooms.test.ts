@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { startGame } from "@trunkline/rooms/testing";
 import { rooms } from "./rooms.ts";
 
-// `npm run deploy` stops if a test fails, so keep one that plays a whole match.
+// `npm run deploy` aborts if a test fails, so keep one that plays a whole match.
 test("two players meet, and play their match to its end through a crash", async (t) => {
   const game = await startGame(t, rooms);
   const ann = game.as("ann");

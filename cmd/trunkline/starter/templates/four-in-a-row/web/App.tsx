@@ -10,12 +10,12 @@ function onHashChange(notify: () => void) {
   return () => removeEventListener("hashchange", notify);
 }
 
-/** Returns the match's ID from the hash of the page's URL, or "" if there is none. */
+/** Returns the match ID from the URL hash, or "" if there is none. */
 const matchInAddress = () => location.hash.match(/^#(\w{10})$/)?.[1] ?? "";
 
 const goTo = (id: string) => location.assign(`#${id}`);
 
-/** Shows the lobby beside the match in the URL. */
+/** Shows the lobby next to the match that the URL names. */
 export function App() {
   const id = useSyncExternalStore(onHashChange, matchInAddress);
   const { state, status, waiting, error, find, invite } = useRoom(game.lobby);

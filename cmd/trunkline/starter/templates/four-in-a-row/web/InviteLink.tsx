@@ -1,6 +1,6 @@
 import { useRef, useState } from "react";
 
-/** Shows the match's URL, with a button that copies it. */
+/** Shows the match URL with a copy button. */
 export function InviteLink() {
   const field = useRef<HTMLInputElement>(null);
   const [label, setLabel] = useState("Copy link");

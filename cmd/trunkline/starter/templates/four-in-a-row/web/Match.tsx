@@ -15,7 +15,7 @@ export function Players({ players }: { players: readonly Player[] }) {
   });
 }
 
-/** Counts a turn's seconds down from the backend's `timeLeft`. A deadline would not do, because the player's clock may be wrong. */
+/** Counts down from the backend's `timeLeft`. An absolute deadline would not work, because the player's clock may be wrong. */
 function Clock({ seat, timeLeft }: { seat: number; timeLeft: number }) {
   const [seconds, setSeconds] = useState(Math.round(timeLeft / 1000));
   useEffect(() => {
@@ -29,7 +29,7 @@ function Clock({ seat, timeLeft }: { seat: number; timeLeft: number }) {
 type Position = { columns: readonly (readonly number[])[]; lastCell?: number; winningCells?: readonly number[] };
 type BoardProps = { state: Position; enabled: boolean; onDrop: (column: number) => void };
 
-/** Shows the board, with the last or the winning discs marked. Each column is a button that drops a disc into it. */
+/** Shows the board, highlighting the last move or the winning line. Each column is a button that drops a disc. */
 function Board({ state, enabled, onDrop }: BoardProps) {
   function markOf(x: number, y: number) {
     if (state.winningCells?.includes(cell(x, y))) return "win";
@@ -45,7 +45,7 @@ function Board({ state, enabled, onDrop }: BoardProps) {
   </div>;
 }
 
-/** A move is refused if a crash took back the move before it. Discard it, or a reload could play it in a different position. */
+/** A move is refused if a crash rolled back the previous one. Discard it, or a reload could replay it in a different position. */
 function onMoveFailed(error: unknown) {
   if (isRefusal(error) && error.code === "not-your-turn") history.replaceState(null, "");
   showFailure(error);
@@ -58,7 +58,7 @@ export function Match({ id, ownId, maySit, playAgain }: MatchProps) {
   useEffect(() => {
     scrollTo(0, 0);
 
-    // A reload may have lost the last move, so the page repeats it. The match refuses a move that it already has.
+    // A reload may have lost the last move, so resend it. The match refuses duplicates.
     if (history.state?.move) drop(history.state.move).catch(onMoveFailed);
   }, [drop]);
 
@@ -69,7 +69,7 @@ export function Match({ id, ownId, maySit, playAgain }: MatchProps) {
     if (wantsSeat) sit(id).catch(showFailure);
   }, [wantsSeat, id, sit]);
 
-  // The lobby may move a waiting player to a match in another region, and then deletes this one.
+  // The lobby may move a waiting player to a match in another region, and delete this one.
   useEffect(() => {
     if (isRefusal(error) && ownId && ownId !== id) location.replace(`#${ownId}`);
   }, [error, ownId, id]);
@@ -78,7 +78,7 @@ export function Match({ id, ownId, maySit, playAgain }: MatchProps) {
 
   const dropInto = (column: number) => {
     const move = { column, moves: state.moves };
-    history.replaceState({ move }, ""); // the history survives a reload, unlike an open call
+    history.replaceState({ move }, ""); // history state survives a reload, unlike a pending call
     drop(move).catch(onMoveFailed);
   };
 

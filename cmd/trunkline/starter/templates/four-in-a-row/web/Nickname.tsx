@@ -3,7 +3,7 @@ import type { SyntheticEvent } from "react";
 import { MAX_NAME_LENGTH } from "../server/game.ts";
 import { game, saveNickname, showFailure } from "./connection.ts";
 
-/** Lets the player replace the name that every new guest gets. */
+/** Lets the player change their generated guest name. */
 export function Nickname({ name }: { name: string }) {
   const { rename } = useRoom(game.lobby);
 

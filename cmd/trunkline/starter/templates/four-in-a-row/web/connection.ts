@@ -7,8 +7,8 @@ import { settings } from "./settings.ts";
 
 const guest = {
   app: settings.app,
-  nodes: auto(settings.nodes as string), // the nearest node of the cluster
-  remember: import.meta.env.DEV ? "tab" as const : true, // while you develop, each window is another player
+  nodes: auto(settings.nodes as string), // picks the nearest node
+  remember: import.meta.env.DEV ? "tab" as const : true, // in development, each window is a separate player
 };
 
 export const game = await connect<typeof rooms>({ ...guest, version: VERSION });
@@ -16,7 +16,7 @@ export const game = await connect<typeof rooms>({ ...guest, version: VERSION });
 /** Saves a nickname in the guest's login, which the browser remembers. The user ID stays the same. */
 export const saveNickname = (nickname: string) => login({ ...guest, nickname });
 
-/** Tells the player that a call has failed or timed out. A refusal needs no message, because the room's view already shows why. */
+/** Tells the player that a call failed or timed out. A refusal needs no message, because the room's view already shows why. */
 export function showFailure(error: unknown) {
   if (isRefusal(error)) return;
   if (error instanceof CallError && error.outcome === "failed") history.replaceState(null, ""); // a reload must not replay a failed move

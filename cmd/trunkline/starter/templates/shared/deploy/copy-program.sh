@@ -1,12 +1,12 @@
 #!/bin/sh
-# Copies the project's own build of Trunkline for Linux to the given path. node.Dockerfile runs this.
+# Copies the project's Linux build of Trunkline to the given path. Used by node.Dockerfile.
 set -eu
 target=$1
 
 for program in node_modules/@trunkline/cli-linux-*/trunkline .trunkline/trunkline-linux .trunkline/trunkline; do
   [ -f "$program" ] || continue
   install -m 755 "$program" "$target"
-  if "$target" version 2>/dev/null; then exit; fi # the copy of 'trunkline new' may be for another system
+  if "$target" version 2>/dev/null; then exit; fi # the binary from 'trunkline new' may be for another platform
 done
 
 rm -f "$target"

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 
 export const missingProgram = "install Trunkline (https://github.com/trunkline-edge/trunkline), and add it to PATH or set TRUNKLINE to it";
 
-/** Returns the path of the program `trunkline`: the variable TRUNKLINE, or else the npm package's, the project's copy or that in PATH. */
+/** Finds the `trunkline` binary, trying $TRUNKLINE, the npm package, the project's own copy and PATH, in that order. */
 export async function findProgram(): Promise<string> {
   const launcher = await import("@trunkline/cli" as string).catch(() => undefined);
   const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`;

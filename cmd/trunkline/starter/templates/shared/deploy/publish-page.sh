@@ -1,12 +1,12 @@
 #!/bin/sh
-# Makes a built page the one at FOLDER/live, in one step, while a node serves it. compose.yaml runs this.
+# Atomically publishes a built web client at FOLDER/live, while a node is serving it. Used by compose.yaml.
 #   sh deploy/publish-page.sh dist/web FOLDER
 set -eu
 page=$1 folder=$2
 previous=$folder/$(readlink "$folder/live" || true)
 new=$(mktemp -d "$folder/build.XXXXXX")
 
-# Players who have an earlier page open may still ask for its assets. Those stay for 30 days after they were last published.
+# Open tabs may still request an earlier build's assets, so keep each asset for 30 days after it was last published.
 if [ -d "$folder/live/assets" ]; then
   cp -a "$folder/live/assets" "$new"
   find "$new" -type f -mtime +30 -delete
@@ -15,13 +15,13 @@ cp -rL "$page/." "$new"
 chmod -R a+rX "$new"
 find "$new" -type f -iregex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\|ttf\|txt\|xml\)' \
   -exec gzip --keep --force --no-name {} +
-# The node ignores a compressed copy that is older than its file, and cp has given the files new times in any order.
+# The node ignores a compressed file that is older than its source, and cp updated the timestamps in no particular order.
 (cd "$page" && find -L . -name '*.br' -print0) | (cd "$new" && xargs -0r touch)
 
 ln -sfn "$(basename "$new")" "$folder/next"
 mv -T "$folder/next" "$folder/live"
 
-# A request may just have opened the previous build.
+# Keep the previous build, which a request may still be reading.
 for build in "$folder"/build.*; do
   [ "$build" = "$new" ] || [ "$build" = "$previous" ] || rm -r "$build"
 done

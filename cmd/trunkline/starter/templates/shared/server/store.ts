@@ -1,5 +1,4 @@
-// The backend saves its rooms in a folder, unless the variable DATABASE_URL names a PostgreSQL database.
-// DATABASE_POOL limits the connections to that database.
+// Rooms are saved in PostgreSQL if DATABASE_URL is set, and otherwise in a directory. DATABASE_POOL sets the connection pool size.
 import { postgresBucket, openPostgresPool } from "@trunkline/backend";
 import pg from "pg";
 

@@ -1,4 +1,4 @@
-/** Explains a room's `waiting` to the player, or returns undefined while the room runs. The backend's log has the details of a bug. */
+/** Turns a room's `waiting` reason into a message for the player, or undefined if there is none. Details are in the backend's log. */
 export function explainWait(waiting: string | undefined) {
   if (waiting === "view-failed") return "The game has run into an error";
   if (waiting === "slow-handler") return "The game is not responding";

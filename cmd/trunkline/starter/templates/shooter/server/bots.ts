@@ -2,7 +2,7 @@ import type { Input } from "./input.ts";
 import { type Point, distance, isSolid } from "./physics.ts";
 import type { Game, Ship } from "./state.ts";
 
-/** Reports whether no wall stands between two points, judging by nine points on the way. */
+/** Checks for line of sight between two points, by sampling nine points along the way. */
 function isInSight(a: Point, b: Point) {
   for (let i = 1; i < 10; i++) {
     const point = { x: a.x + (b.x - a.x) * i / 10, y: a.y + (b.y - a.y) * i / 10 };
@@ -11,14 +11,14 @@ function isInSight(a: Point, b: Point) {
   return true;
 }
 
-/** Returns how far a bot's course turns away from its target, in radians. The nearer the target is, the larger is the angle. */
+/** Returns how far a bot steers away from its target, in radians. The closer the target, the larger the angle. */
 function detour(range: number) {
   if (range > 300) return 0.7; // approach
   if (range > 160) return 1.5; // circle
   return 2.2; // back off
 }
 
-/** Returns a bot's input for this tick. It approaches the nearest ship, circles it, and fires in shaky bursts. A bot has no state. */
+/** Returns a bot's input for this tick. It approaches the nearest ship, circles it, and fires in inaccurate bursts. Bots are stateless. */
 export function botInput(game: Game, ship: Ship): Input {
   const enemies = game.ships.filter((other) => other !== ship && other.health);
   enemies.sort((a, b) => distance(ship, a) - distance(ship, b));
@@ -26,7 +26,7 @@ export function botInput(game: Game, ship: Ship): Input {
   const range = distance(ship, target);
   const bearing = Math.atan2(target.y - ship.y, target.x - ship.x);
 
-  // Sine waves over time decide a bot's turns, bursts and shaky aim. The seat shifts them, so that the bots do not act in step.
+  // Sine waves drive a bot's turns, bursts and aim wobble. The seat offsets their phase, so that the bots do not move in sync.
   const wave = (ticks: number) => Math.sin(game.tick / ticks + ship.seat * 2);
   const side = Math.sign(wave(25));
   const isInBurst = wave(9) > 0;

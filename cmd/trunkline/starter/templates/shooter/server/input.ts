@@ -1,19 +1,19 @@
 import { TICK_MS } from "./state.ts";
 
-/** What a player does in one tick: thrust, aim and fire. It also has the input's number, and the tick that her screen shows. */
+/** A player's input for one tick. */
 export type Input = {
-  number: number; // counts a page's inputs from 1
-  x: number; // x and y are the direction of the thrust
+  number: number; // the client's sequence number, starting at 1
+  x: number; // x and y give the thrust direction
   y: number;
   aim: number; // in radians
   fire: boolean;
-  seenTick: number; // the tick at which the player's screen shows the other ships
+  seenTick: number; // the tick at which the client is rendering the other ships
 };
 
-/** The most inputs in a message or a queue. A message repeats those that the backend has not confirmed, to make up for a lost one. */
+/** The maximum inputs in a message or a queue. Each message repeats unacknowledged inputs, to cover for packet loss. */
 export const MAX_BURST = 12;
 
-/** The size of an encoded input. It has six integers, so no message can bring in NaN or Infinity. Fractions are multiplied by `SCALE`. */
+/** An input is encoded as six integers, so a message cannot inject NaN or Infinity. Fractions are multiplied by `SCALE`. */
 export const INPUT_BYTES = 24;
 const SCALE = 1e4;
 
@@ -31,26 +31,26 @@ function decodeInputs(message: Uint8Array): Input[] {
   });
 }
 
-/** Queues one player's inputs on the backend. It hands out one per tick of elapsed time on average, so sending more gains no speed. */
+/** Queues one player's inputs on the backend. It releases one per tick on average, so sending more does not make a ship faster. */
 export class InputQueue {
   #waiting: Input[] = [];
-  #newest = 0; // the highest number of an input so far
-  #credit = 0; // the recent ticks that had no input, which late inputs may use
+  #newest = 0; // the highest sequence number so far
+  #credit = 0; // recent ticks without an input, which late inputs can use to catch up
 
   add(message: Uint8Array) {
     let inputs = decodeInputs(message);
 
-    // Of a session's first message, keep only the newest input. After a crash, the older ones are stale, and would delay all later ones.
+    // Keep only the newest input from a session's first message. After a crash, the older ones are stale and would delay the rest.
     if (this.#newest === 0) inputs = inputs.slice(-1);
 
     for (const input of inputs) {
-      if (input.number <= this.#newest) continue; // the input is repeated, or was overtaken
+      if (input.number <= this.#newest) continue; // a duplicate, or out of order
       this.#newest = input.number;
       this.#waiting = [...this.#waiting, input].slice(-MAX_BURST);
     }
   }
 
-  /** Removes and returns the older half of the waiting inputs, rounded up, but at most one for each tick of elapsed time not yet used. */
+  /** Dequeues the older half of the inputs, rounded up, but no more than one per unused tick of elapsed time. */
   take(elapsed: number) {
     this.#credit = Math.min(this.#credit + elapsed / TICK_MS, MAX_BURST);
 

@@ -18,7 +18,7 @@ export const leaderboard: Handlers<Row[]> = {
   join: (room, session) => session.send(top(room)),
   reconnect: (room, session) => session.send(top(room)),
 
-  /** Adds a match's results to the ranking. Only rooms can post, and each post is handled once, so no result is forged or counts twice. */
+  /** Adds a match's results to the ranking. Only rooms can post, and posts are handled once, so results cannot be forged or doubled. */
   post(room, message) {
     const results: Result[] = JSON.parse(String(message));
     const rows = new Map(room.data.map((row) => [row.user, row]));

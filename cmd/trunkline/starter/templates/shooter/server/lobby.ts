@@ -2,17 +2,17 @@ import { randomBytes } from "node:crypto";
 import { CloseError, type Handlers } from "@trunkline/backend";
 import { SEATS, regionOf } from "./state.ts";
 
-/** What a match posts to the lobby: whether it takes more players, and all its players. Posts arrive in order, so the last one is true. */
+/** A match's report to the lobby: whether it accepts more players, and who is in it. Posts arrive in order, so the latest one wins. */
 export type Report = { open: boolean; users: string[] };
 
-/** A hold keeps a seat for a player who is on her way to a match. */
+/** Reserves a seat for a player who is about to join a match. */
 type Hold = { user: string; match: string; until: number };
 const HOLD_MS = 10_000;
 
-/** The lobby's state. `users` has the players of each open match, and `holds` the seats that are kept for players on their way. */
+/** The lobby's state: the players in each open match, and the reserved seats. */
 type Lobby = { users: Record<string, string[]>; holds: Hold[] };
 
-/** Returns the users who have or hold a seat, for each match. */
+/** Returns the users who occupy or have reserved a seat in each match. */
 function takenSeats({ users, holds }: Lobby) {
   const seats = new Map(Object.entries(users).map(([match, players]) => [match, new Set(players)]));
   for (const { user, match } of holds) {
@@ -23,7 +23,7 @@ function takenSeats({ users, holds }: Lobby) {
   return [...seats].map(([match, taken]) => ({ match, taken }));
 }
 
-/** Returns the user's own match, or else the fullest one of the region that has a seat, or else the name for a new one. */
+/** Returns the user's current match, or else the region's fullest match with a free seat, or else a name for a new one. */
 function findMatch(state: Lobby, user: string, region: string) {
   const matches = takenSeats(state);
   const own = matches.find(({ taken }) => taken.has(user));
@@ -38,18 +38,18 @@ function findMatch(state: Lobby, user: string, region: string) {
 
 export const lobby: Handlers<Lobby> = {
   load(room) {
-    if (room.name !== "lobby") throw new CloseError(4600, "There is only one lobby"); // "lobby:2" has this kind too, and would be stored
+    if (room.name !== "lobby") throw new CloseError(4600, "There is only one lobby"); // "lobby:2" is the same kind, and would be stored
     room.data = room.saved ? JSON.parse(String(room.saved)) : { users: {}, holds: [] };
   },
 
   save: (room) => JSON.stringify(room.data),
 
-  /** Picks a match of the player's region, holds a seat there, and responds with its name. A new match opens near its first player. */
+  /** Picks a match in the player's region, reserves a seat, and replies with its name. A new match opens near its first player. */
   message({ data }, session) {
     const { user } = session;
     const region = session.info.region.slice(0, 40); // it becomes part of a room name
 
-    // Drop the expired holds on seats, and the player's own too, because an invited friend may have taken that seat.
+    // Drop expired holds. Drop the player's own too, because an invited friend may have taken that seat.
     data.holds = data.holds.filter((hold) => hold.until > Date.now() && hold.user !== user);
 
     const match = findMatch(data, user, region);
@@ -57,11 +57,11 @@ export const lobby: Handlers<Lobby> = {
     session.send(match);
   },
 
-  /** Stores the players that a match has posted, or unlists a closed or empty match. It drops the seat holds that are no longer needed. */
+  /** Records a match's players, or unlists the match if it is closed or empty. */
   post({ data }, message, { from }) {
     const { open, users }: Report = JSON.parse(String(message));
 
-    // Drop the hold on a seat when its player has arrived, or when its match has closed.
+    // Release a hold once its player has joined or its match has closed.
     const hasEnded = ({ user, match }: Hold) => match === from && (!open || users.includes(user));
     data.holds = data.holds.filter((hold) => !hasEnded(hold));
 

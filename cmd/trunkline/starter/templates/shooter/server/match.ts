@@ -6,11 +6,11 @@ import { type History, newGame, step, takeSeat } from "./rules.ts";
 import { type Game, TICK_MS, VERSION, regionOf, standings } from "./state.ts";
 import { encodeFacts, encodeMotion } from "./updates.ts";
 
-/** A match's state: the game, whether it is deserted, the facts last sent and the ships' recent positions. Only the first two are saved. */
+/** A match's state. Only `game` and `deserted` are saved. */
 type Match = {
   game: Game;
   deserted: boolean; // whether the match has been empty since its last alarm
-  facts: string; // the facts that the pages have; see updates.ts
+  facts: string; // the facts last sent to the clients; see updates.ts
   history: History;
 };
 type MatchRoom = Room<Match, InputQueue>;
@@ -40,13 +40,13 @@ function tick(room: MatchRoom, elapsed: number) {
   room.broadcast(encodeMotion(game), { unreliable: true });
 }
 
-/** Tells the lobby who plays here, and whether the match takes more players. */
+/** Tells the lobby who is playing, and whether the match accepts more players. */
 function reportSeats(room: MatchRoom, open = room.data.game.tick < closingTick(room.data.game)) {
   const users = room.data.game.ships.filter(({ bot }) => !bot).map(({ id }) => id);
   room.post("lobby", JSON.stringify({ open, users } satisfies Report));
 }
 
-/** Hands the ships of these users to bots, unless a user is still connected, and tells the lobby. Once time is up, it does nothing. */
+/** Hands these users' ships to bots, except for users who are still connected, and tells the lobby. Does nothing once time is up. */
 function freeSeats(room: MatchRoom, users: string[]) {
   const { game } = room.data;
   if (isTimeUp(game)) return; // a player who leaves now still counts in the result
@@ -58,7 +58,7 @@ function freeSeats(room: MatchRoom, users: string[]) {
   reportSeats(room);
 }
 
-/** Posts the players' results to the leaderboard, and marks the game as over, so that the pages show the result. */
+/** Posts the players' results to the leaderboard, and marks the game as over so that clients show the result. */
 function finish(room: MatchRoom) {
   const { ships, winner } = standings(room.data.game);
   const players = ships.filter(({ bot }) => !bot);
@@ -77,7 +77,7 @@ export const match: Handlers<Match, InputQueue> = {
     room.data = { game, deserted: saved?.deserted ?? false, facts: encodeFacts(game), history: [] };
 
     room.every(TICK_MS, (elapsed) => tick(room, elapsed));
-    if (!saved) room.setAlarm(Date.now() + CHECK_MS); // a saved match has its alarm already
+    if (!saved) room.setAlarm(Date.now() + CHECK_MS); // a saved match already has an alarm
   },
 
   save: ({ data: { game, deserted } }) => JSON.stringify({ game, deserted }),
@@ -92,7 +92,7 @@ export const match: Handlers<Match, InputQueue> = {
     session.send(room.data.facts);
     if (isTimeUp(game)) return; // a latecomer only sees the result
 
-    const name = [...session.name].slice(0, 16).join(""); // by code points, so that no character is cut in half
+    const name = [...session.name].slice(0, 16).join(""); // slice by code point, to avoid splitting a character
     const isSeated = takeSeat(game, session.user, name);
     if (!isSeated) throw new CloseError(4600, "This match is full");
 
@@ -106,14 +106,14 @@ export const match: Handlers<Match, InputQueue> = {
   reconnect: (room, session) => session.send(room.data.facts),
   leave: (room, session) => freeSeats(room, [session.user]),
 
-  /** After a crash, bots take the ships of the players who have not returned. */
+  /** After a crash, bots take over for players who did not reconnect. */
   rejoined: (room) => freeSeats(room, room.data.game.ships.map(({ id }) => id)),
 
-  /** Finishes a match whose time is up. It unlists and deletes one that is finished already or deserted. Any other gets a new alarm. */
+  /** Finishes the match if time is up, or deletes it if it is already finished or deserted. Otherwise, schedules the next check. */
   alarm(room) {
     const { game, deserted } = room.data;
     if (isTimeUp(game) && !game.over) {
-      finish(room); // the pages show the result until the next alarm
+      finish(room); // clients show the result until the next alarm
     } else if (game.over || deserted) {
       reportSeats(room, false);
       return room.delete();

@@ -1,17 +1,17 @@
-// The backend and the page both move ships and bullets with these functions. Distances are in pixels, and times in ticks.
+// Ship and bullet movement, shared by the backend and the client. Distances are in pixels, and times in ticks.
 import type { Input } from "./input.ts";
 import type { Ship } from "./state.ts";
 
 export type Point = { x: number; y: number };
 
-export const SIZE = 1200; // of the square arena
-export const RADIUS = 20; // of a ship
+export const SIZE = 1200; // the arena's width and height
+export const RADIUS = 20; // a ship's radius
 export const BULLET_SPEED = 26;
 export const BULLET_TICKS = 22; // how long a bullet flies
-export const SHIELD_TICKS = 60; // how long a new ship takes no damage
+export const SHIELD_TICKS = 60; // how long a ship is invulnerable after spawning
 const SPEED = 9;
-const GRIP = 0.25; // how much of the way to the wanted speed one input covers
-const RELOAD = 7; // the inputs without a shot after each shot
+const GRIP = 0.25; // the fraction of the gap to the target velocity that one input closes
+const RELOAD = 7; // the cooldown between shots, in inputs
 
 export const WALLS = [
   [540, 540, 120, 120], [200, 200, 180, 60], [940, 200, 60, 180], [820, 940, 180, 60], [200, 820, 60, 180],
@@ -32,7 +32,7 @@ export function isSolid(point: Point) {
   return isOutside || WALLS.some((wall) => !distance(point, nearestPoint(wall, point)));
 }
 
-/** Returns the nearby position at which a ship overlaps no wall and is inside the arena. */
+/** Returns a nearby position where a ship is inside the arena and clear of the walls. */
 function pushOutOfWalls({ x, y }: Point) {
   for (const wall of WALLS) {
     const edge = nearestPoint(wall, { x, y });
@@ -46,11 +46,11 @@ function pushOutOfWalls({ x, y }: Point) {
   return { x: clamp(x, RADIUS, SIZE - RADIUS), y: clamp(y, RADIUS, SIZE - RADIUS) };
 }
 
-/** Moves, aims and reloads a ship by one input, and returns whether it fires. Walls stop the ship, and a destroyed one does nothing. */
+/** Applies one input to a ship, and returns whether it fires. Walls stop the ship, and a destroyed ship does nothing. */
 export function moveShip(ship: Ship, input: Input) {
   if (!ship.health) return false;
 
-  const thrust = SPEED / Math.max(1, Math.hypot(input.x, input.y)); // no input, however large its numbers, exceeds the speed
+  const thrust = SPEED / Math.max(1, Math.hypot(input.x, input.y)); // caps the speed, however large the input values are
   const { x, y } = pushOutOfWalls({
     x: ship.x + ship.vx + (input.x * thrust - ship.vx) * GRIP,
     y: ship.y + ship.vy + (input.y * thrust - ship.vy) * GRIP,
@@ -66,7 +66,7 @@ export function moveShip(ship: Ship, input: Input) {
   return fires;
 }
 
-/** Moves a bullet by one tick, and returns whether it flies on. It ends at a wall, at the arena's edge or when it is too old. */
+/** Advances a bullet by one tick. Returns false once it hits a wall, leaves the arena or expires. */
 export function moveBullet(bullet: Point & { aim: number; age: number }) {
   bullet.x += Math.cos(bullet.aim) * BULLET_SPEED;
   bullet.y += Math.sin(bullet.aim) * BULLET_SPEED;

@@ -16,10 +16,10 @@ async function quickMatch(app: TestApp, user: string, region: string) {
   return String(Buffer.from(await player.next()));
 }
 
-/** Returns the game that the player's page would have, even if every motion but the last was lost. */
+/** Returns the game as the player's client would see it, even if every motion but the last was lost. */
 const seenBy = ({ received }: Player) => decodeGame(received.findLast((message) => !isMotion(message)), received.findLast(isMotion));
 
-/** Starts a node and the backend, and gives Ann the first seat. The match runs only in `app.tick`. */
+/** Starts a node and the backend, and gives Ann the first seat. The match advances only in `app.tick`. */
 async function startMatch(t: TestContext) {
   const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
   const ann = await app.join(MATCH, "ann");
@@ -29,7 +29,7 @@ async function startMatch(t: TestContext) {
   return { app, ann, edit };
 }
 
-// `npm run deploy` stops if a test fails, so keep one that plays a whole match.
+// `npm run deploy` aborts if a test fails, so keep one that plays a whole match.
 test("two players meet in the lobby, play a match to its end, and reach the leaderboard", async (t) => {
   const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
   const match = await quickMatch(app, "ann", "eu");
@@ -60,7 +60,7 @@ test("neither a flood of inputs nor bad bytes make a ship faster than the page p
 
   const [ship] = seenBy(ann).ships;
   const predicted = { ...ship, x: 300, vx: 0 };
-  for (let tick = 0; tick < 11; tick++) moveShip(predicted, input(0)); // the first tick has paid for one input too
+  for (let tick = 0; tick < 11; tick++) moveShip(predicted, input(0)); // the first tick earned credit for one more input
   assert.equal(Math.round(ship.x), Math.round(predicted.x));
 });
 
@@ -139,7 +139,7 @@ test("players leave no rooms behind: a deserted match is deleted, and there is o
   await app.crash();
   await app.fireAlarm(MATCH);
   await app.fireAlarm(MATCH);
-  assert.equal(await app.do(MATCH, (room) => room.data.game.ships[0].id), "bot:0"); // the name leads to a new match
+  assert.equal(await app.do(MATCH, (room) => room.data.game.ships[0].id), "bot:0"); // the same name now opens a new match
 });
 
 test("the quick match fills a match of the player's region, until its last quarter", async (t) => {
@@ -151,7 +151,7 @@ test("the quick match fills a match of the player's region, until its last quart
   const second = await quickMatch(app, "bob", "eu");
   assert.notEqual(second, MATCH);
 
-  // Invited friends take the seats that the lobby has held.
+  // Invited friends take the seats that the lobby reserved.
   for (let i = 1; i < SEATS; i++) await app.join(MATCH, `friend${i}`);
   await app.awaitPosts();
   assert.equal(await quickMatch(app, "player1", "eu"), second);

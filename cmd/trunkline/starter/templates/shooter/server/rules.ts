@@ -1,4 +1,4 @@
-// The rules of the shooter: seats, respawns, shots and hits. They know nothing of the network.
+// The game rules: seats, respawns, shots and hits. There is no networking here.
 import { botInput } from "./bots.ts";
 import type { Input } from "./input.ts";
 import { type Point, SHIELD_TICKS, clamp, distance, moveBullet, moveShip, touches } from "./physics.ts";
@@ -6,11 +6,11 @@ import { type Bullet, type Game, HEALTH, SEATS, type Ship, TICK_RATE, shipOf } f
 
 const BOTS = ["Blip", "Zap", "Nova", "Pixel", "Comet", "Echo"];
 const RESPAWN_TICKS = 60;
-const MAX_LAG = 12; // how many ticks into the past a shooter may aim
+const MAX_LAG = 12; // the limit of lag compensation, in ticks
 const SPAWNS = [[110, 110], [1090, 1090], [1090, 110], [110, 1090], [440, 440], [760, 760], [760, 440], [440, 760]]
   .map(([x, y]) => ({ x, y }));
 
-/** The ships' positions in each of the last ticks: `history[n][seat]` is where that seat's ship was `n` ticks ago. */
+/** Recent ship positions: `history[n][seat]` is where that seat's ship was `n` ticks ago. */
 export type History = Point[][];
 
 export function newGame(seconds: number) {
@@ -19,10 +19,10 @@ export function newGame(seconds: number) {
   return game;
 }
 
-/** Gives a player her own ship back, or else a new ship in the seat of a bot. Returns false if other players have all seats. */
+/** Gives a returning player their ship back, or replaces a bot with a new ship. Returns false if other players fill every seat. */
 export function takeSeat(game: Game, user: string, name: string) {
   const bots = game.ships.filter(({ bot }) => bot);
-  const unowned = bots.find(({ id }) => id.startsWith("bot:")); // the other bots fly for players who have left, and may still return
+  const unowned = bots.find(({ id }) => id.startsWith("bot:")); // other bots are standing in for players who may return
   const ship = shipOf(game, user) ?? unowned ?? bots[0];
   if (!ship) return false;
 
@@ -35,14 +35,14 @@ function newShip(game: Game, id: string, name: string, seat: number): Ship {
   return { id, name, seat, bot: true, kills: 0, killer: "", aim: 0, reload: 0, lastInput: 0, ...spawn(game) };
 }
 
-/** Returns the fields of a ship that appears now, at rest and with full health, at the one of `SPAWNS` that is farthest from any ship. */
+/** Returns the fields for a newly spawned ship: at rest, with full health, at the spawn point farthest from any ship. */
 function spawn(game: Game) {
   const clearance = (point: Point) => Math.min(...game.ships.map((other) => distance(point, other)));
   const safest = SPAWNS.reduce((best, point) => clearance(point) > clearance(best) ? point : best);
   return { ...safest, vx: 0, vy: 0, health: HEALTH, spawnTick: game.tick };
 }
 
-/** Plays one tick: respawns ships, moves them by the inputs of players and bots, records their positions, and lets bullets fly and hit. */
+/** Simulates one tick: respawns ships, applies player and bot inputs, records positions, and moves bullets and resolves hits. */
 export function step(game: Game, inputs: Map<string, Input[]>, history: History) {
   game.tick++;
 
@@ -59,13 +59,13 @@ export function step(game: Game, inputs: Map<string, Input[]>, history: History)
   game.bullets = game.bullets.filter((bullet) => {
     const fliesOn = moveBullet(bullet);
 
-    // Keep the bullet unless it ends or hits. To make up for lag, test it against the ships' past positions, which its shooter saw.
+    // Keep the bullet unless it expires or hits. For lag compensation, test it against the past positions that its shooter saw.
     const positions = history[bullet.lag] ?? history[0];
     return fliesOn && !hit(game, bullet, positions);
   });
 }
 
-/** Moves a ship by one input, and adds a bullet if the ship fires. */
+/** Applies one input to a ship, and adds a bullet if it fires. */
 function applyInput(game: Game, ship: Ship, input: Input) {
   ship.lastInput = input.number;
   const fires = moveShip(ship, input);
@@ -76,7 +76,7 @@ function applyInput(game: Game, ship: Ship, input: Input) {
   game.bullets.push({ id: game.tick * SEATS + seat, seat, x, y, aim, lag, age: 0 });
 }
 
-/** Returns whether a bullet touches an enemy ship, which loses health unless shielded. A kill is counted, and schedules a respawn. */
+/** Returns whether a bullet hits an enemy ship, and damages the ship unless it is shielded. A kill scores and schedules a respawn. */
 function hit(game: Game, bullet: Bullet, positions: Point[]) {
   const shooter = game.ships[bullet.seat];
   const victim = game.ships.find((ship) => ship !== shooter && ship.health && touches(bullet, positions[ship.seat]));

@@ -1,9 +1,9 @@
-// The page gets the game in two kinds of messages. A motion has all fields that change quickly. Each tick sends one, so it may be lost.
-// The facts are the other fields, such as names and scores. They are sent when they change, and must arrive.
+// The client receives the game in two kinds of messages. A "motion" contains the fast-changing fields, and is sent unreliably every tick.
+// The "facts" are the other fields, such as names and scores. They are sent reliably, and only when they change.
 import type { Game } from "./state.ts";
 
-// These lists name the fields of each ship and bullet in a motion, and all keys that the facts therefore omit. A field takes 4 bytes, so
-// six ships and 30 bullets take 824 of the 1,000 bytes that fit into a datagram.
+// The ship and bullet fields in a motion, and the keys that the facts therefore omit. Each field takes 4 bytes, so six ships and
+// 30 bullets use 824 of a datagram's 1,000 bytes.
 const SHIP = ["x", "y", "vx", "vy", "aim", "health", "reload", "spawnTick", "lastInput"] as const;
 const BULLET = ["id", "seat", "x", "y", "aim"] as const;
 const MOVING = new Set(["tick", "bullets", ...SHIP]);
@@ -16,10 +16,10 @@ export function encodeMotion({ tick, ships, bullets }: Game) {
   return Float32Array.of(0, tick, ...shipFields, ...bulletFields);
 }
 
-/** Reports whether a message is a motion. A motion begins with a zero, which the JSON of the facts never does. */
+/** Reports whether a message is a motion. Motions start with a zero byte, which the facts' JSON never does. */
 export const isMotion = (message: Uint8Array) => message[0] === 0;
 
-/** Builds the game from two messages: the facts, which have the slow fields as JSON, and a motion, which has the fast ones as numbers. */
+/** Rebuilds the game from the facts (JSON) and a motion (binary). */
 export function decodeGame(facts: Uint8Array, motion: Uint8Array): Game {
   const [, tick, ...numbers] = new Float32Array(Uint8Array.from(motion).buffer);
   const readNext = (keys: readonly string[]) => Object.fromEntries(keys.map((key) => [key, numbers.shift()]));

@@ -10,7 +10,7 @@ function onHashChange(notify: () => void) {
   return () => removeEventListener("hashchange", notify);
 }
 
-/** Draws the game's logo: two ships that fire at each other. */
+/** Draws the game's logo: two ships firing at each other. */
 function Logo() {
   return <svg viewBox="-130 -36 260 72" aria-hidden strokeLinejoin="round" strokeLinecap="round">
     {[0, 1].map((side) => <g key={side} transform={`rotate(${side * 180 - 9}) translate(-92 -12)`} color={COLORS[side]}>
@@ -20,7 +20,7 @@ function Logo() {
   </svg>;
 }
 
-/** Shows the start screen, or the match that the address names once this tab has entered it. That address is also the invitation. */
+/** Shows the start screen, or the match in the URL once this tab has entered it. The URL doubles as the invite link. */
 export function App() {
   const hash = useSyncExternalStore(onHashChange, () => location.hash.slice(1));
   const match = regionOf(hash) === undefined ? "" : hash;
@@ -30,7 +30,7 @@ export function App() {
   const [search, setSearch] = useState({ busy: false, error: "" });
   const name = nickname.trim() || "Pilot";
 
-  /** Saves the nickname, and enters the invitation's match or else one from the lobby. The start screen shows any error. */
+  /** Saves the nickname, and enters the invited match or one from the lobby. Errors appear on the start screen. */
   async function enter(invitation?: string) {
     localStorage.nickname = nickname;
     setSearch({ busy: true, error: "" });

@@ -12,7 +12,7 @@ function Scores({ game, user }: Props) {
     return bot ? "bot" : "";
   }
 
-  // Show a row for each ship, the best first. The kills are their cell's key, so each kill replaces the cell and restarts its animation.
+  // One row per ship, in rank order. The kill count is its cell's key, so each kill remounts the cell and restarts its animation.
   return <table aria-label="Scores" className="scores">
     <tbody>
       {standings(game).ships.map((ship) => <tr key={ship.id} className={classOf(ship)}>
@@ -27,13 +27,13 @@ function Invite() {
   const [copied, setCopied] = useState(false);
 
   async function invite(button: HTMLElement) {
-    button.blur(); // the space bar fires, and would also press a button that has the focus
+    button.blur(); // the space bar fires, and would also press a focused button
 
     try {
       await navigator.clipboard.writeText(location.href);
       setCopied(true);
       setTimeout(() => setCopied(false), 2000);
-    } catch { // a page without HTTPS has no clipboard
+    } catch { // the Clipboard API needs HTTPS
       prompt("Send this link to a friend", location.href);
     }
   }
@@ -41,7 +41,7 @@ function Invite() {
   return <button onClick={(event) => invite(event.currentTarget)}>{copied ? "Link copied" : "Invite a friend"}</button>;
 }
 
-/** The head-up display: the scores, the clock, the player's health, the transport in use and a button that invites a friend. */
+/** The HUD: scores, clock, health, the current transport and an invite button. */
 function Hud({ game, user, transport }: Props & { transport?: string }) {
   const seconds = Math.ceil((game.endTick - game.tick) / TICK_RATE);
   const clock = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
@@ -75,7 +75,7 @@ function Result({ game, user, playAgain }: Props & { playAgain: () => void }) {
 export function Match({ match, nickname, playAgain }: { match: string; nickname: string; playAgain: () => void }) {
   const canvas = useRef<HTMLCanvasElement>(null);
   const [view, show] = useState<View>({ user: "", notice: "Connecting…", closed: false });
-  const [unreliable, setUnreliable] = useState(true); // the page asks for WebTransport, until a join is slow
+  const [unreliable, setUnreliable] = useState(true); // try WebTransport, and fall back if joining is slow
 
   useEffect(() => {
     const onSlow = () => setUnreliable(false);

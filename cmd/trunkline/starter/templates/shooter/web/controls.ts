@@ -1,10 +1,10 @@
 import type { Point } from "../server/physics.ts";
 
-/** A finger on the screen: where it has come down, and its pull from there, which is at most 1 long. */
+/** A virtual stick: where the finger touched down, and its offset from there, with a length of at most 1. */
 export type Stick = { pointer: number; origin: Point; pull: Point };
 export const STICK_RADIUS = 48;
 
-/** Reads the player's keys and mouse, or two touch sticks: a finger on the left half flies, and one on the right half aims and fires. */
+/** Reads the player's keys and mouse, or two touch sticks: the left half of the screen steers, and the right half aims and fires. */
 export class Controls {
   sticks: { left?: Stick; right?: Stick } = {};
   #keys = new Set<string>();
@@ -29,19 +29,19 @@ export class Controls {
     this.#listening.abort();
   }
 
-  /** Returns the player's thrust and aim in this tick, and whether she fires. `ship` is where her ship is on the screen. */
+  /** Returns the player's thrust, aim and fire for this tick. `ship` is their ship's screen position. */
   read(ship: Point) {
     const { left, right } = this.sticks;
     const held = (...codes: string[]) => Number(codes.some((code) => this.#keys.has(code)));
     const x = left?.pull.x ?? held("KeyD", "ArrowRight") - held("KeyA", "ArrowLeft");
     const y = left?.pull.y ?? held("KeyS", "ArrowDown") - held("KeyW", "ArrowUp");
 
-    // The ship aims along the right stick, or else at the mouse, or else where it flies.
+    // Aim along the right stick, or else at the mouse, or else in the direction of thrust.
     const stickAims = right !== undefined && Math.hypot(right.pull.x, right.pull.y) > 0.25;
     let toward = { x, y };
     if (stickAims) toward = right.pull;
     else if (this.#mouse) toward = { x: this.#mouse.x - ship.x, y: this.#mouse.y - ship.y };
-    if (toward.x || toward.y) this.#aim = Math.atan2(toward.y, toward.x); // without a direction, the last aim stays
+    if (toward.x || toward.y) this.#aim = Math.atan2(toward.y, toward.x); // with no direction, keep the last aim
 
     const fire = stickAims || this.#clicked || Boolean(this.#mouse?.down || held("Space"));
     this.#clicked = false;
@@ -58,7 +58,7 @@ export class Controls {
 
     if (type === "pointerdown") {
       const side = x < innerWidth / 2 ? "left" : "right";
-      this.sticks[side] ??= { pointer, origin: { x, y }, pull: { x: 0, y: 0 } }; // a second finger does not take a stick over
+      this.sticks[side] ??= { pointer, origin: { x, y }, pull: { x: 0, y: 0 } }; // a second finger cannot take over a stick
     }
 
     for (const side of ["left", "right"] as const) {

@@ -8,7 +8,7 @@ import { Prediction } from "./prediction.ts";
 import { Renderer } from "./renderer.ts";
 import { explainWait } from "./waiting.ts";
 
-/** What the page shows around the canvas: the game, the user and the connection's state. `notice` is empty while the connection works. */
+/** What the UI shows around the canvas. `notice` is empty while the connection is healthy. */
 export type View = { game?: Game; user: string; transport?: string; notice: string; closed: boolean };
 type Join = { match: string; nickname: string; unreliable: boolean };
 
@@ -16,7 +16,7 @@ type Join = { match: string; nickname: string; unreliable: boolean };
 export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: (view: View) => void, onSlow: () => void) {
   const room = connect({ ...options, ...join, room: match, region: regionOf(match) || undefined });
 
-  // Call `onSlow` if still connecting after 2 s, so the caller can rejoin without WebTransport, which takes up to 5 s to fail without UDP.
+  // WebTransport takes up to 5 s to fail if UDP is blocked. Call `onSlow` after 2 s, so that the caller can rejoin over a WebSocket.
   setTimeout(() => {
     if (room.status === "connecting") onSlow();
   }, 2000);
@@ -59,17 +59,17 @@ export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: 
   }
 
   let lastFrame = performance.now();
-  let unplayed = 0; // the milliseconds for which the page has not made an input yet
+  let unplayed = 0; // elapsed milliseconds not yet turned into inputs
 
   function frame(now: number) {
-    const ms = Math.min(Math.max(now - lastFrame, 0), 250); // a tab that was hidden does not make up for all its ticks
+    const ms = Math.min(Math.max(now - lastFrame, 0), 250); // do not catch up on every tick after the tab was hidden
     lastFrame = now;
 
     if (room.status === "closed") return;
     if (!game?.over) requestAnimationFrame(frame);
     if (!game) return;
 
-    // Advance the screen's time, and send one input for each tick that has passed, whatever the page's frame rate is.
+    // Advance the render time, and send one input per elapsed tick, regardless of the frame rate.
     const seen = others.advance(ms);
     for (unplayed += ms; unplayed >= TICK_MS; unplayed -= TICK_MS) {
       if (own && seen.tick < seen.endTick) {

@@ -2,21 +2,21 @@ import { type Input, MAX_BURST, encodeInputs } from "../server/input.ts";
 import { BULLET_SPEED, distance, moveBullet, moveShip, touches } from "../server/physics.ts";
 import { type Bullet, type Game, type Ship, TICK_RATE } from "../server/state.ts";
 
-/** Moves the player's own ship and bullets at once, without waiting for the backend, which has the last word. */
+/** Client-side prediction: moves the player's ship and bullets immediately. The backend stays authoritative. */
 export class Prediction {
   #ship: Ship;
   #bullets: Bullet[] = [];
-  #pending: Input[] = []; // the inputs that the backend has not confirmed
-  #error = { x: 0, y: 0 }; // what is left to show of the last corrections
-  #count = 0; // the inputs so far
+  #pending: Input[] = []; // inputs that the backend has not acknowledged
+  #error = { x: 0, y: 0 }; // the correction that is still being smoothed out
+  #count = 0; // the number of inputs so far
 
   constructor(ship: Ship) {
     this.#ship = { ...ship };
   }
 
-  /** Moves the player's ship and bullets by one tick, and returns a message to send, with the last `MAX_BURST` unconfirmed inputs. */
+  /** Advances the player's ship and bullets by one tick. Returns a message with the last `MAX_BURST` unacknowledged inputs. */
   step(controls: Omit<Input, "number" | "seenTick">, seen: Game) {
-    // Record the input, move the ship and fire. With a second's worth of unconfirmed inputs, the ship rests until the backend answers.
+    // Once a second's worth of inputs is unacknowledged, the ship freezes until the backend responds.
     if (this.#pending.length < TICK_RATE) {
       this.#count++;
       const input = { ...controls, number: this.#count, seenTick: seen.tick };
@@ -27,7 +27,7 @@ export class Prediction {
       if (fires) this.#bullets.push({ id: 0, seat: ship.seat, x: ship.x, y: ship.y, aim: ship.aim, lag: 0, age: 0 });
     }
 
-    // Move the player's bullets. A bullet vanishes at an enemy, but only the backend decides on the damage.
+    // A predicted bullet disappears when it touches an enemy, but only the backend deals damage.
     const enemies = seen.ships.filter(({ id, health }) => id !== this.#ship.id && health);
     this.#bullets = this.#bullets.filter((bullet) => moveBullet(bullet) && !enemies.some((ship) => touches(bullet, ship)));
 
@@ -35,7 +35,7 @@ export class Prediction {
     return encodeInputs(this.#pending.slice(-MAX_BURST));
   }
 
-  /** Resets the predicted ship to the backend's, drops the confirmed inputs and replays the others. A small correction then fades in. */
+  /** Resets the ship to the backend's state, drops the acknowledged inputs and replays the rest. */
   reconcile(confirmed: Ship) {
     const before = this.#ship;
     const ship = { ...confirmed };
@@ -43,7 +43,7 @@ export class Prediction {
     for (const input of this.#pending) moveShip(ship, input);
     this.#ship = ship;
 
-    // A small correction is spread over the next ticks. A large one, such as a respawn, shows at once.
+    // Smooth a small correction over the next ticks, and snap to a large one, such as a respawn.
     if (distance(before, ship) < 100) {
       this.#error = { x: this.#error.x + before.x - ship.x, y: this.#error.y + before.y - ship.y };
     }

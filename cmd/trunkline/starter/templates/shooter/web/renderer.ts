@@ -5,7 +5,7 @@ import { COLORS, circle, drawArena, drawBullet, drawPointer, drawShip, drawStick
 
 type Spark = Point & { angle: number; speed: number; color: string; born: number };
 
-// How long the effects of a hit last.
+// How long hit effects last.
 const SPARK_MS = 500;
 const FLASH_MS = 100;
 const SHAKE_MS = 250;
@@ -13,7 +13,7 @@ const SHAKE_MS = 250;
 const touchScreen = matchMedia("(pointer: coarse)");
 const reducedMotion = matchMedia("(prefers-reduced-motion)");
 
-/** Draws snapshots with a camera that follows the player, and adds the effects of hits. */
+/** Draws snapshots with a camera that follows the player, and adds hit effects. */
 export class Renderer {
   /** Where the player's ship is on the screen. */
   ownShip: Point = { x: 0, y: 0 };
@@ -27,7 +27,7 @@ export class Renderer {
     this.#pen = canvas.getContext("2d", { alpha: false })!;
   }
 
-  /** Draws the world, pointers to ships off the screen, the effects of hits and any touch sticks. `ms` is the time since the last frame. */
+  /** Draws the world, arrows to off-screen ships, hit effects and any touch sticks. `ms` is the time since the last frame. */
   draw(game: Game, user: string, sticks: Controls["sticks"], ms: number) {
     const pen = this.#pen;
     const { width, height } = this.#clear();
@@ -77,7 +77,7 @@ export class Renderer {
     }
   }
 
-  /** Fits the canvas to its place on the screen, paints the background, and returns the size in CSS pixels. */
+  /** Resizes the canvas to its layout size, paints the background, and returns the size in CSS pixels. */
   #clear() {
     const pen = this.#pen;
     const { canvas } = pen;
@@ -93,10 +93,10 @@ export class Renderer {
     return { width, height };
   }
 
-  /** Points the camera at a ship, with a random shake, and returns a function from arena to screen points. The zoom suits the screen. */
+  /** Aims the camera at a ship, with random shake and a zoom that fits the screen. Returns an arena-to-screen transform. */
   #follow(ship: Point, width: number, height: number, shake: number) {
     const zoom = Math.sqrt(width * height) / (touchScreen.matches ? 940 : 1080);
-    const margin = 170; // the camera stops where it shows this much beyond the arena
+    const margin = 170; // how far the camera can see past the arena's edge
 
     const offset = (at: number, screen: number) => {
       const slack = Math.max(0, SIZE / 2 + margin - screen / zoom / 2);
@@ -111,7 +111,7 @@ export class Renderer {
     return (point: Point) => ({ x: x + point.x * zoom, y: y + point.y * zoom });
   }
 
-  /** Drops the burnt-out sparks. For each ship that has lost health since the last frame, it records the hit's time and adds sparks. */
+  /** Removes expired sparks. For each ship that lost health since the last frame, records the hit time and adds sparks. */
   #noticeHits(game: Game) {
     this.#sparks = this.#sparks.filter(({ born }) => this.#now - born < SPARK_MS);
 

@@ -1,4 +1,4 @@
-// The functions that draw the arena, the ships, the bullets and the touch sticks.
+// Drawing functions for the arena, ships, bullets and touch sticks.
 import { type Point, RADIUS, SHIELD_TICKS, SIZE, WALLS, clamp } from "../server/physics.ts";
 import { HEALTH, type Ship } from "../server/state.ts";
 import { STICK_RADIUS, type Stick } from "./controls.ts";
@@ -10,7 +10,7 @@ export const HULL = "M24 0L-16 18L-8 0L-16-18Z";
 const hull = new Path2D(HULL);
 const flame = new Path2D("M-11 6L-34 0L-11-6Z");
 
-/** Fills and outlines the path that `trace` draws. An empty color leaves that part out. */
+/** Fills and outlines the path that `trace` draws. An empty color skips that step. */
 function paint(pen: Pen, fill: string, stroke: string, lineWidth: number, trace: () => void) {
   Object.assign(pen, { fillStyle: fill, strokeStyle: stroke, lineWidth });
   pen.beginPath();
@@ -26,7 +26,7 @@ export const circle = (pen: Pen, { x, y }: Point, radius: number, fill: string, 
 export function drawArena(pen: Pen) {
   paint(pen, "#111936", "#4059c9", 4, () => pen.roundRect(0, 0, SIZE, SIZE, 14));
 
-  // Draw the floor's grid and its center circle.
+  // Draw the floor grid and the center circle.
   pen.fillStyle = "#1a2550";
   for (let at = 60; at < SIZE; at += 60) {
     pen.fillRect(at - 0.75, 2, 1.5, SIZE - 4);
@@ -82,7 +82,7 @@ export function drawShip(pen: Pen, ship: Ship, tick: number, { own, flashes }: {
   if (!own) pen.fillText(ship.name, ship.x, ship.y - 50);
 }
 
-/** Draws an arrow at the edge of the screen that points to a ship beyond it, and nothing for a visible ship. */
+/** Draws an arrow at the screen edge that points to an off-screen ship. */
 export function drawPointer(pen: Pen, ship: Point, width: number, height: number, color: string) {
   const x = clamp(ship.x, 14, width - 14);
   const y = clamp(ship.y, 14, height - 14);
@@ -94,7 +94,7 @@ export function drawPointer(pen: Pen, ship: Point, width: number, height: number
   });
 }
 
-/** Draws a touch stick as a ring with a knob. If no finger holds it, it rests at `home` with its label, to show where the thumb belongs. */
+/** Draws a touch stick as a ring with a knob. When idle, it sits at `home` with its label, to show where the thumb goes. */
 export function drawStick(pen: Pen, stick: Stick | undefined, home: Point, label: string) {
   const { origin, pull } = stick ?? { origin: home, pull: { x: 0, y: 0 } };
   const knob = { x: origin.x + pull.x * STICK_RADIUS, y: origin.y + pull.y * STICK_RADIUS };
