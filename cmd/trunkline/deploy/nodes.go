@@ -174,7 +174,7 @@ func (n *nodes) setProfile(ctx context.Context, seed *host) error {
 
 // configure restarts a node if anything about it must change, and then waits until the cluster can afford the next restart.
 func (n *nodes) configure(ctx context.Context, h *host, role nodeRole) error {
-	text := h.config.with(role.settingsFor(h))
+	block := role.settingsFor(h)
 	hasOldProfile := !h.config.isExternal() && slices.ContainsFunc(n.cluster().Nodes, func(node admin.NodeStatus) bool {
 		return node.NodeID == h.nodeID && node.NeedsRestart
 	})
@@ -182,11 +182,11 @@ func (n *nodes) configure(ctx context.Context, h *host, role nodeRole) error {
 	hasFailedOrder := slices.ContainsFunc(h.status.FailedOrders, func(o admin.FailedOrder) bool {
 		return h.config.ordersCertificates() && slices.Contains(missingCertificates(h.status, role.names), o.Name)
 	})
-	if h.isMember && text == h.config.with(h.config.block) && !hasOldProfile && !hasFailedOrder && !n.toUpgrade[h] {
+	if h.isMember && h.config.isCurrent(block) && !hasOldProfile && !hasFailedOrder && !n.toUpgrade[h] {
 		return h.call("await_node")
 	}
 
-	restart := []string{"restart_node", text}
+	restart := []string{"restart_node", h.config.with(block)}
 	switch {
 	case n.toUpgrade[h]:
 		n.say("%s: upgrading node %s", h, h.nodeID)

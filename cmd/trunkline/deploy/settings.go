@@ -87,6 +87,12 @@ func (c nodeConfig) with(block settings) string {
 	return text.String() + blockEnd
 }
 
+// isCurrent reports whether the file needs no change to have the block. A key that the operator has also set outside the block needs one,
+// because a node rejects duplicate keys.
+func (c nodeConfig) isCurrent(block settings) bool {
+	return c.with(block) == c.with(c.block) && !c.outside.hasAny(slices.Collect(maps.Keys(c.block))...)
+}
+
 // nodeRole is what a node must do, apart from what its host determines.
 type nodeRole struct {
 	file        *file

@@ -23,7 +23,7 @@ func TestSettingsAreStableAndYieldToTheOperator(t *testing.T) {
 	first := configured(t, h, role, "data-dir: /data\n# Begin of the game's settings\nacme-domain: old\n# End of the game's settings.\nudp-addr: :7149\n")
 
 	h.isMember, role.invite = true, ""
-	if second := configured(t, h, role, first); second != first || h.config.with(h.config.block) != first {
+	if second := configured(t, h, role, first); second != first || !h.config.isCurrent(role.settingsFor(h)) {
 		t.Errorf("the second time changes\n%s\nto\n%s", first, second)
 	}
 	for key, want := range map[string]string{
@@ -33,6 +33,21 @@ func TestSettingsAreStableAndYieldToTheOperator(t *testing.T) {
 		if got := h.config.text(key); got != want {
 			t.Errorf("%s is %q, want %q", key, got, want)
 		}
+	}
+}
+
+// A duplicate key would keep the node from starting at its next restart.
+func TestLaterOverrideLeavesTheBlock(t *testing.T) {
+	h, role := hostAt("192.0.2.1", ""), nodeRole{file: &file{domain: "game.example.com"}}
+	h.local = netip.MustParseAddr("192.0.2.1")
+	rewritten := configured(t, h, role, configured(t, h, role, "")+"client-port-tunnels: \"on\"\n")
+	if h.config.isCurrent(role.settingsFor(h)) {
+		t.Error("a file with a duplicate key counts as current")
+	}
+
+	configured(t, h, role, rewritten)
+	if got := h.config.text("client-port-tunnels"); got != "on" || !h.config.isCurrent(role.settingsFor(h)) {
+		t.Errorf("client-port-tunnels is %q after the rewrite, or the file would change again:\n%s", got, rewritten)
 	}
 }
 
