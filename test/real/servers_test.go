@@ -53,21 +53,20 @@ func TestServersRecoverInACluster(t *testing.T) {
 }
 
 // BenchmarkRecovery prints the time from each fault until two clients exchange edits again, and how much of it was their own
-// backoff. The target for the rest is 3 s. Each round starts a new cluster, so use a small count, such as -benchtime 3x.
+// backoff. The target for the rest is 3 s. Each fault starts a new cluster, so use a small count, such as -benchtime 3x.
 func BenchmarkRecovery(b *testing.B) {
 	faults := []fault{serverRestarted, serverKilled, agentKilled, followerKilled, leaderKilled}
 	results := map[[2]string][]recovery{}
 	for b.Loop() {
-		f := startFleet(b)
 		for _, fault := range faults {
-			f.repair()
+			f := startFleet(b)
 			time.Sleep(time.Second) // the agent resets its backoff only after a connection has lasted
 			for _, r := range f.inject(fault) {
 				key := [2]string{fault.name, r.library}
 				results[key] = append(results[key], r)
 			}
+			f.stop()
 		}
-		f.stop()
 	}
 	b.ReportMetric(0, "ns/op")
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
