@@ -35,7 +35,7 @@ func (r *relay) dial() (*serverConn, error) {
 		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
 		Extensions: r.upgrade.extensions,
 	})
-	r.server.hang.endWait(isAnswer(err))
+	r.server.hang.endWait(isAnswer(err) || isTurnedAway(ctx, err))
 	r.wasRead = isUpgradeLeftOpen(err) || r.wasRead && !isAnswer(err)
 
 	if err == nil {

@@ -86,6 +86,12 @@ func isDropped(err error) bool {
 	return errors.Is(err, io.EOF) || isReadFailure
 }
 
+// isTurnedAway reports whether the server has refused or dropped a request that its client still wanted. That is a crash rather than a
+// hang, so the server's next process owes no response.
+func isTurnedAway(ctx context.Context, err error) bool {
+	return ctx.Err() == nil && (errors.Is(err, neterr.ConnRefused) || isDropped(err))
+}
+
 func isTimeout(err error) bool {
 	failure, ok := errors.AsType[net.Error](err)
 	return ok && failure.Timeout()

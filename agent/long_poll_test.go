@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/network/neterr"
 )
 
 // Socket.IO on a bare HTTP server ignores every path but its own, and so answers no probe.
@@ -26,6 +28,33 @@ func TestLongPollOfSocketIORaisesNoSuspicion(t *testing.T) {
 			if _, err := server.roundTrip(req); err == nil || h.probes.Load() > 0 != isProbed {
 				t.Errorf("%s: %d probes, and the error %v", query, h.probes.Load(), err)
 			}
+		})
+	}
+}
+
+// The server restarts after its room has left. It would never answer a probe, and so would stay degraded and get no room back.
+func TestRequestToACrashedServerRaisesNoSuspicion(t *testing.T) {
+	for name, dial := range map[string]func(context.Context, string, string) (net.Conn, error){
+		"refused": func(context.Context, string, string) (net.Conn, error) { return nil, neterr.ConnRefused },
+		"dropped": func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go func() {
+				_, _ = far.Read(make([]byte, 4096))
+				_ = far.Close()
+			}()
+			return near, nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHangWatch(t, func(t *testing.T, h *hangFixture) {
+				h.hangs.Store(true)
+				server := &upstream{hang: h.hangWatch, transport: &http.Transport{DialContext: dial}}
+				req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://server/socket.io/", nil)
+				if _, err := server.roundTrip(req); err == nil {
+					t.Fatal("the request succeeded")
+				}
+				h.expectAfter(time.Minute)
+			})
 		})
 	}
 }

@@ -334,7 +334,7 @@ func (s *upstream) roundTrip(req *http.Request) (*http.Response, error) {
 	}
 	s.hang.beginWait()
 	response, err := s.transport.RoundTrip(req)
-	s.hang.endWait(err == nil)
+	s.hang.endWait(err == nil || isTurnedAway(req.Context(), err))
 	return response, err
 }
 
