@@ -17,7 +17,7 @@ import (
 // newQUICPort returns a port that passes native QUIC clients and WebTransport clients, with their datagrams, to the client server.
 func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *tls.Config) (*quicport.Port, error) {
 	// Disable the quic-go warning about small UDP buffers, because quic-go prints it without using the node's logger. See
-	// docs/operations/sizing.md for the buffer settings.
+	// docs/operations/join.md#sizing for the buffer settings.
 	if err := os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true"); err != nil {
 		return nil, err
 	}

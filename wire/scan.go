@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
-// With these checks, the cluster has a backend scan its store for alarms and unsent posts. docs/internals/design/alarms.md has the rules.
+// With these checks, the cluster has a backend scan its store for alarms and unsent posts. docs/internals/design/posts.md#alarms has the rules.
 const (
 	// CheckStore asks what the backend's store is like. As with CheckPing, the backend responds before it reads the next frame. The
 	// response is CheckedStored with one byte of StoreTraits.

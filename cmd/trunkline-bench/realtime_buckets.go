@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
-// poolSize limits a backend's open and idle connections to PostgreSQL. It is the number that docs/build/buckets.md recommends.
+// poolSize limits a backend's open and idle connections to PostgreSQL. It is the number that docs/build/store.md#choose-a-store recommends.
 const poolSize = 10
 
 // meteredBucket wraps another bucket. It counts the rooms' calls by kind, and holds each call for a fixed delay or until a stall ends.

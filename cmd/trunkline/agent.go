@@ -43,7 +43,7 @@ type agentCommand struct {
 var sdkFieldsToFlags = strings.NewReplacer(
 	"BackendConfig.Secret", "--app-secret-file", "Plain: true", "--tls off", "unset Plain", "set --tls on", "RootCAs", "--ca",
 	"trim the secret, or set ExactSecret", "save --app-secret-file as plain UTF-8, or pass --raw-secret",
-	"pass exactly those bytes and set ExactSecret, also where you issue tokens", "leave --app-secret-file as it is, or see docs/reference/text-files.md",
+	"pass exactly those bytes and set ExactSecret, also where you issue tokens", "leave --app-secret-file as it is, or see docs/reference/configuration.md",
 )
 
 func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) error {

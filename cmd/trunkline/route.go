@@ -90,7 +90,7 @@ func warnOfOpenRooms(w *cli, route admin.HostRoute) {
 func warnOfMissingCertificate(w *cli, route admin.HostRoute) {
 	switch {
 	case route.Certificate == admin.CertificateMissing:
-		advice := cmp.Or(route.Advice, "add one with --tls-cert on every node, or see docs/operations/certificates.md")
+		advice := cmp.Or(route.Advice, "add one with --tls-cert on every node, or see docs/operations/network.md#tls-certificates")
 		w.warn("no certificate covers " + route.Host + ", so its TLS clients will fail; " + advice)
 	case route.Advice != "":
 		w.warn("the certificate of " + route.Host + " is not issued yet; " + route.Advice + "; after a change in DNS, set the route again")

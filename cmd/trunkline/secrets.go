@@ -60,7 +60,7 @@ func (f secretFile) peculiarity() string {
 }
 
 func (f secretFile) warnOfRawUse(w *cli) {
-	w.warn(f.peculiarity() + ", which the cluster knows as part of the secret, so it stays part of it; see docs/reference/text-files.md")
+	w.warn(f.peculiarity() + ", which the cluster knows as part of the secret, so it stays part of it; see docs/reference/configuration.md")
 }
 
 // ofExistingApp returns the secret that the file stands for: a form of its raw bytes, with a warning, if an app has that as its secret, or
@@ -138,7 +138,7 @@ func (f secretFile) adminBearer(ctx context.Context, w *cli, clients []*admin.Cl
 // errNoApp returns the error that no app has the file's secret. It names the file, and any difference between its bytes and its clean text.
 func (f secretFile) errNoApp() error {
 	if f.Raw != f.Text {
-		return fmt.Errorf("no app has the secret in %s, which has %s; use the secret with which the app's backends connect (see docs/reference/text-files.md)", f.path, f.Difference())
+		return fmt.Errorf("no app has the secret in %s, which has %s; use the secret with which the app's backends connect (see docs/reference/configuration.md)", f.path, f.Difference())
 	}
 	return fmt.Errorf("no app has the secret in %s; use the secret with which the app's backends connect", f.path)
 }

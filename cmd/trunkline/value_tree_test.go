@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// These tests hold every flag and argument to docs/reference/text-files.md. They judge a value by its type and its help, and
+// These tests hold every flag and argument to docs/reference/configuration.md. They judge a value by its type and its help, and
 // not as values.go does, so they notice a new flag that lacks a tag.
 
 // treeValue is a flag or an argument of one command.

@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-// cleanValues wraps the parsers of flags and arguments, so that they trim and read values as docs/reference/text-files.md describes,
+// cleanValues wraps the parsers of flags and arguments, so that they trim and read values as docs/reference/configuration.md describes,
 // whether a value comes from the command line, a variable or the configuration file. It skips apps' names and passed-through arguments.
 func (s *flagResolver) cleanValues(k *kong.Kong) {
 	_ = kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {

@@ -1,5 +1,5 @@
 # Prometheus recording rules that keep the metric names of release 06d001e9, for dashboards and alerts that use them.
-# docs/operations/upgrade.md shows how to load them, and how to keep two renamed labels.
+# UPGRADING.md shows how to load them, and how to keep two renamed labels.
 groups:
   - name: trunkline-deprecated
     rules:

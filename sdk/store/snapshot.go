@@ -12,7 +12,7 @@ import (
 )
 
 // This file reads the files of a room's last commit, and freezes a room so that no backend can write it, both for 'trunkline store copy'.
-// docs/internals/design/store-copy.md has its rules.
+// docs/internals/design/store.md#copying-a-store has its rules.
 
 // Snapshot has the files from which another store can continue a room. An incremental commit is expanded into a full record.
 type Snapshot struct {

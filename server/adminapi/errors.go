@@ -33,7 +33,7 @@ func apiError(err error) error {
 	case is(cluster.ErrRotationIncomplete):
 		return admin.NotYet.Errorf("%v; see 'trunkline key status'", err)
 	case slices.ContainsFunc(retryableErrors, is):
-		return admin.Unavailable.Errorf("%v; check 'trunkline status', and see docs/operations/lost-quorum.md if there is no leader", err)
+		return admin.Unavailable.Errorf("%v; check 'trunkline status', and see docs/operations/backup.md#recover-from-lost-quorum if there is no leader", err)
 	}
 	return admin.Refused.Errorf("%v", err)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/events"
 )
 
-// The errors that docs/build/usage.md states.
+// The errors that docs/operations/usage.md states.
 const (
 	usersError      = 0.05  // of the true count
 	newcomersError  = 0.03  // of the day's users, in addition to usersError
@@ -168,8 +168,8 @@ func (w *week) checkStories(t *testing.T, n *node, d int) {
 }
 
 // Rule 31.1: Any node answers for the cluster, also for the past of a dead node, within the [stated
-// errors](docs/build/usage.md#how-exact-the-numbers-are). A new node must first [copy the
-// records](docs/build/usage.md#how-long-they-are-kept).
+// errors](docs/operations/usage.md#accuracy). A new node must first [copy the
+// records](docs/operations/usage.md#data-retention).
 func TestWeekOfUsersSurvivesTheDeathOfANode(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the script is too slow with the race detector")

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// These tests follow the section "From 06d001e9" of docs/reference/older-upgrades.md.
+// These tests follow the section "From 06d001e9" of UPGRADING.md.
 //
 // Proves rule 29.3.
 func TestUpgradeFromFormat1(t *testing.T) {

@@ -27,7 +27,7 @@ func startingAt(list []string, i int) []string {
 	return slices.Concat(list[i%len(list):], list[:i%len(list)])
 }
 
-// Rule 28.5: [Draining a node](docs/operations/moves.md#draining-a-node) moves no room, and disconnects no client of another
+// Rule 28.5: [Draining a node](docs/operations/join.md#drain-a-node) moves no room, and disconnects no client of another
 // node, if the backends have a current SDK. Every reliable message of such a client, or of an SDK client, is handled once and
 // in order.
 //

@@ -73,7 +73,7 @@ func (f *movesFixture) expect(t *testing.T, pattern string, args ...string) {
 	}
 }
 
-// Rule 27.1: A successful [move](docs/operations/moves.md) disconnects no client, and every reliable client message is handled
+// Rule 27.1: A successful [move](docs/operations/backends.md#moving-rooms) disconnects no client, and every reliable client message is handled
 // once and in order. This includes clients without an SDK, on any node.
 func TestRoomsMoveOnCommand(t *testing.T) {
 	t.Parallel()

@@ -104,7 +104,7 @@ If the new location already has them, run:
 	}
 	f.say("The store is %s", wanted)
 	if e.usesOwnDatabase() && len(f.hosts) > 1 {
-		f.say("  It is a single point of failure: https://github.com/trunkline-edge/trunkline/blob/main/docs/operations/standby.md")
+		f.say("  It is a single point of failure: https://github.com/trunkline-edge/trunkline/blob/main/docs/operations/database.md#high-availability")
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func receive(c *client, steps ...[2]int) {
 	}
 }
 
-// Rule operators.6: [`drill`](docs/operations/drill.md) exits with status 1 if a promise was broken. It leaves no process or
+// Rule operators.6: [`drill`](docs/operations/troubleshooting.md#run-a-failure-drill) exits with status 1 if a promise was broken. It leaves no process or
 // file behind, even after Ctrl-C.
 func TestEachBrokenPromiseIsReported(t *testing.T) {
 	inOrder := [][2]int{{1, 1}, {1, 2}, {1, 3}, {1, 4}}

@@ -1,5 +1,5 @@
 // Package storecopy copies a store from one bucket to another, as 'trunkline store copy' does. It needs no node, and keeps all its
-// progress in the two buckets, so running it again resumes it. docs/internals/design/store-copy.md explains the rules.
+// progress in the two buckets, so running it again resumes it. docs/internals/design/store.md#copying-a-store explains the rules.
 //
 // It keeps a few dozen bytes for each room in memory, besides the rooms that it is copying. [Copy.Run] owns the package's goroutines.
 package storecopy

@@ -2,7 +2,7 @@
 //
 // Each start of a node is an origin, which numbers its records. An origin pushes new records to its peers. A node pulls what it
 // lacks when a peer appears or disappears, when a push reveals a gap, and from one random peer every 30 s.
-// docs/internals/design/records.md gives the reasons.
+// docs/internals/design/consensus.md#records-outside-raft gives the reasons.
 //
 // The package stores no records, and trusts its caller to authenticate peers. A peer has a goroutine only while a call to it is
 // due. [Node.Run] owns those goroutines. It stops waiting for them after a second, so that a hung disk cannot block a shutdown.

@@ -45,7 +45,7 @@ locals {
     "/usr/local/bin/trunkline-anycast"              = file("${path.module}/anycast/trunkline-anycast")
   } }
 
-  # See docs/operations/ports-and-firewall.md. Sources have names, because the addresses of nodes are unknown during a plan.
+  # See docs/operations/network.md#ports-and-firewall. Sources have names, because the addresses of nodes are unknown during a plan.
   world = { world = "0.0.0.0/0" }
   allow = { for group, networks in var.allow : group => { for cidr in toset(networks) : cidr => cidr } }
   open = [
