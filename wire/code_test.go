@@ -89,7 +89,7 @@ func TestDocListsEveryCode(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no section for the codes", page)
 	}
-	want := "\n| code | name | default reason | reconnect | cause or remedy |\n|---|---|---|---|---|\n"
+	want := "\n| Code | Name | Default reason | Reconnect | Cause or remedy |\n|---|---|---|---|---|\n"
 	for _, i := range Codes() {
 		want += i.row() + "\n"
 	}

@@ -65,7 +65,7 @@ func TestDocsListEverySetting(t *testing.T) {
 	for _, f := range flagsOf(t, "serve") {
 		if f.Group.Key != group {
 			group = f.Group.Key
-			fmt.Fprintf(&b, "\n### %s\n\n| flag | default in `serve` | in `dev` | |\n|---|---|---|---|\n", group)
+			fmt.Fprintf(&b, "\n### %s\n\n| Flag | Default in `serve` | In `dev` | Description |\n|---|---|---|---|\n", group)
 		}
 		flag := strings.TrimSpace("--" + f.Name + " " + placeholder(f))
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", codeCell(flag), codeCell(f.Default), codeCell(dev[f.Name]), strings.ReplaceAll(flagHelp(f.Value), "|", `\|`))
@@ -75,7 +75,7 @@ func TestDocsListEverySetting(t *testing.T) {
 
 func TestDocsListEveryMetric(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("\n| metric | what |\n|---|---|\n")
+	b.WriteString("\n| Metric | Description |\n|---|---|\n")
 	for _, m := range admin.MetricsReference() {
 		fmt.Fprintf(&b, "| %s | %s |\n", codeCell(m.Name), m.Text)
 	}
@@ -85,7 +85,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 func TestDocsListEveryCommand(t *testing.T) {
 	parser, _ := newParser(new(commands), &newTestCLI("").cli)
 	var b strings.Builder
-	b.WriteString("\n| command | what |\n|---|---|\n")
+	b.WriteString("\n| Command | Description |\n|---|---|\n")
 	for _, leaf := range parser.Model.Leaves(true) {
 		fmt.Fprintf(&b, "| %s | %s |\n", codeCell(strings.TrimPrefix(leaf.FullPath(), "trunkline ")), leaf.Help)
 	}

@@ -195,7 +195,7 @@ func TestUsageTableShowsUnknownValuesAndSilentNodes(t *testing.T) {
 
 func TestDocsListEveryUsageMetricAndEventKind(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("\n| metric | unit | statistics | also by | what |\n|---|---|---|---|---|\n")
+	b.WriteString("\n| Metric | Unit | Statistics | Also grouped by | Description |\n|---|---|---|---|---|\n")
 	for _, m := range admin.Metrics() {
 		if m.Daily {
 			m.Help += " Daily."
@@ -206,7 +206,7 @@ func TestDocsListEveryUsageMetricAndEventKind(t *testing.T) {
 
 	page, err := os.ReadFile("../../docs/reference/admin-api.md")
 	testenv.Check(t, err)
-	_, section, _ := strings.Cut(string(page), "| kind |")
+	_, section, _ := strings.Cut(string(page), "| Kind |")
 	section, _, _ = strings.Cut(section, "\n\n")
 	var kinds []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` \\|").FindAllStringSubmatch(section, -1) {
