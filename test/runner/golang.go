@@ -15,6 +15,7 @@ var (
 	crashStart   = regexp.MustCompile(`^(panic: |fatal error: |SIG[A-Z]+: )`)
 	compilerLine = regexp.MustCompile(`^# \S+( \[.*\])?$|^\S+\.go:\d+:\d+: `)
 	logEntry     = regexp.MustCompile(`^ +\S+\.go:\d+: `)
+	findingEntry = regexp.MustCompile(`^ +\S+\.go:\d+: FINDING: `)
 	testPlace    = regexp.MustCompile(`\S+_test\.go:\d+`)
 	seedVariable = regexp.MustCompile(`TRUNKLINE_SEED=\d+`)
 	seedFlag     = regexp.MustCompile(`-rapid\.seed=\d+`)
@@ -70,6 +71,7 @@ func parseGo(lines []string, s step) (r result) {
 			continue
 		}
 		r.add(p.count())
+		r.Findings = append(r.Findings, p.findings(end[2], s.command)...)
 		if strings.HasSuffix(end[3], " failed]") {
 			unbuilt = append(unbuilt, end[2])
 		} else if end[1] == "FAIL" {
@@ -156,6 +158,25 @@ func (p *goPackage) count() (r result) {
 		}
 	}
 	return r
+}
+
+// findings returns the log entries that begin with "FINDING: ", whether their tests have passed or not.
+func (p *goPackage) findings(pkg string, c command) (found []failure) {
+	for _, t := range p.tests {
+		for i, line := range t.output {
+			prefix := findingEntry.FindString(line)
+			if prefix == "" {
+				continue
+			}
+			rest := t.output[i+1:]
+			if end := slices.IndexFunc(rest, logEntry.MatchString); end >= 0 {
+				rest = rest[:end]
+			}
+			message := clip(append([]string{line[len(prefix):]}, rest...), 60, 20)
+			found = append(found, failure{Name: t.name, Package: pkg, Message: message, Command: t.reproduce(pkg, c).String()})
+		}
+	}
+	return found
 }
 
 // explain returns at least one failure for a package that has failed.

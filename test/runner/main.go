@@ -11,6 +11,9 @@
 // The run ends with every failure, its message and the command that reproduces it, and then with the totals. With -append, these
 // include the previous run.
 //
+// A Go test reports a suspicion without failing by logging an entry that begins with "FINDING: ". The run ends with each such entry and
+// its command too, and on GitHub it adds a warning to the summary page.
+//
 // With -second-try, a failed Go test of a real-time step runs once more, alone, after the last stage. If it passes, the run names
 // it as flaky and succeeds. A test gets no second try if its output has the word INVARIANT, or its package has crashed or reported a
 // data race.

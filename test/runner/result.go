@@ -15,6 +15,7 @@ import (
 type result struct {
 	Passed, Failed, Skipped int
 	Failures, Flaky         []failure
+	Findings                []failure // reported by tests, but they fail nothing
 }
 
 type failure struct {
@@ -31,6 +32,7 @@ func (r *result) add(other result) {
 	r.Failed += other.Failed
 	r.Skipped += other.Skipped
 	r.Failures = append(r.Failures, other.Failures...)
+	r.Findings = append(r.Findings, other.Findings...)
 }
 
 // addFailure adds a failure that no test has counted.
@@ -67,8 +69,11 @@ func loadResults(dir string) (sum result, err error) {
 // After this many failures, which usually have one cause, a message is cut to its first lines.
 const wholeMessages = 20
 
-// report prints the failures and the totals, and returns errFailed if there is a failure.
+// report prints the findings, the failures and the totals, and returns errFailed if there is a failure.
 func (r result) report(out io.Writer) error {
+	for _, f := range r.Findings {
+		f.print(out, "--- FINDING, needs a directed test")
+	}
 	for _, f := range r.Flaky {
 		f.print(out, "--- FLAKY, passed on its second try")
 	}
@@ -77,6 +82,9 @@ func (r result) report(out io.Writer) error {
 			f.Message = clip(strings.Split(f.Message, "\n"), 3, 0)
 		}
 		f.print(out, "--- FAIL")
+	}
+	for _, f := range r.Findings {
+		fmt.Fprintf(out, "%sfinding: %s in %s: %s\n", annotation(), f.Name, f.Step, strings.SplitN(f.Message, "\n", 2)[0])
 	}
 	for _, f := range r.Flaky {
 		fmt.Fprintf(out, "flaky: %s in %s\n", f.Name, f.Step)
@@ -89,6 +97,14 @@ func (r result) report(out io.Writer) error {
 		return errFailed
 	}
 	return nil
+}
+
+// annotation returns the prefix with which GitHub shows a line on a run's summary page. Nobody opens the log of a job that has passed.
+func annotation() string {
+	if os.Getenv("GITHUB_ACTIONS") == "" {
+		return ""
+	}
+	return "::warning::"
 }
 
 func (f failure) print(out io.Writer, verdict string) {

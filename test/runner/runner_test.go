@@ -50,7 +50,7 @@ func (o outcome) shell(script string) outcome {
 	testenv.Check(o.t, err)
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Dir = o.dir
-	cmd.Env = append(os.Environ(), roleVariable+"=1", "RUNNER="+runner, "MAKEFLAGS=", resultsVariable+"=", "GOFLAGS=-trimpath -vet=off")
+	cmd.Env = append(os.Environ(), roleVariable+"=1", "RUNNER="+runner, "MAKEFLAGS=", resultsVariable+"=", "GITHUB_ACTIONS=", "GOFLAGS=-trimpath -vet=off")
 	out, err := cmd.CombinedOutput()
 	if _, isExit := errors.AsType[*exec.ExitError](err); !isExit {
 		testenv.Check(o.t, err)
@@ -120,6 +120,16 @@ func TestRunEndsWithEveryFailureAndItsCommand(t *testing.T) {
 
 func TestStepAloneReportsItsFailure(t *testing.T) {
 	newProject(t).shell(`make -s go 2>/dev/null`).expect(true, "1 passed, 1 failed, 1 skipped").has("the color is red")
+}
+
+func TestFindingIsInTheSummaryAndFailsNothing(t *testing.T) {
+	project := newProject(t)
+	run := project.shell(`$RUNNER stages finds passing`).expect(false, "3 passed, 0 failed, 0 skipped")
+	run.has("== passing took", "--- FINDING", "TestFinds/seed (finds ./sample)", "a needless retry", "its history", "TRUNKLINE_SEED=9",
+		"\nfinding: TestFinds/seed in finds: a needless retry\n").lacks("the next entry")
+
+	project.shell(`GITHUB_ACTIONS=true $RUNNER stages finds go`).expect(true, "2 passed, 1 failed, 1 skipped").
+		has("\n::warning::finding: TestFinds/seed in finds", "failed: TestTable")
 }
 
 func TestAppendKeepsTheEarlierResults(t *testing.T) {

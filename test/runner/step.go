@@ -54,9 +54,10 @@ func (s step) run(out io.Writer) (result, error) {
 		return result{}, err
 	}
 	r := s.parse(strings.Split(strings.TrimRight(string(text), "\n"), "\n"), exit)
-	for i := range r.Failures {
-		r.Failures[i].Step = s.name
-		r.Failures[i].Log = path
+	for _, list := range [][]failure{r.Failures, r.Findings} {
+		for i := range list {
+			list[i].Step, list[i].Log = s.name, path
+		}
 	}
 	return r, nil
 }
@@ -69,7 +70,7 @@ func (s step) parse(lines []string, exit error) (r result) {
 		r = parseNode(lines, s.command)
 	}
 	if exit == nil {
-		return result{Passed: r.Passed, Skipped: r.Skipped}
+		return result{Passed: r.Passed, Skipped: r.Skipped, Findings: r.Findings}
 	}
 	if len(r.Failures) == 0 {
 		lines = slices.DeleteFunc(lines, passingLine.MatchString)

@@ -8,6 +8,8 @@ passing:
 	$(STEP) $(TEST) 'TestPasses|TestPassesToo'
 go:
 	$(STEP) env COLOR=red $(TEST) 'TestPasses$$|TestSkips|TestTable'
+finds:
+	$(STEP) $(TEST) TestFinds
 flaky:
 	$(STEP) $(TEST) TestFlaky
 	$(RUNNER) step after-flaky $(TEST) TestPassesToo

@@ -24,6 +24,14 @@ func TestTable(t *testing.T) {
 	})
 }
 
+func TestFinds(t *testing.T) {
+	t.Run("seed", func(t *testing.T) {
+		t.Log("TRUNKLINE_SEED=9")
+		t.Log("FINDING: a needless retry\nits history")
+		t.Log("the next entry")
+	})
+}
+
 func TestFlaky(t *testing.T) {
 	isFirst := os.Mkdir("tried", 0o700) == nil
 	if !isFirst && os.Getenv("AGAIN") == "skip" {
