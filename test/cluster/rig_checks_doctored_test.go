@@ -33,6 +33,7 @@ var validHistory = []event{
 	18: {Op: "acknowledged", User: "ann", N: 4},
 }
 
+// Overlapping random faults excuse none of these violations.
 func TestEachCheckRejectsADoctoredHistory(t *testing.T) {
 	complete := [][2]int{{1, 4}}
 	for _, tc := range []struct {
@@ -56,55 +57,104 @@ func TestEachCheckRejectsADoctoredHistory(t *testing.T) {
 		{"before it sent", 15, event{Op: "answer", User: "ann", N: 5, Epoch: 9}, complete},
 		{"although its room stayed", 15, event{Op: "gap", User: "ann"}, complete},
 		{"has lost 1", 12, event{Op: "gap", User: "ann", Lost: 1}, complete},
-		{"which had no fault", 15, event{Op: "disconnected", User: "ann"}, complete},
-		{"which had no fault", 15, event{Op: "disconnected", User: "ann", Text: `1011: "the backend cannot use its store"`}, complete},
 		{"has failed", 15, event{Op: "failed", User: "ann"}, complete},
 		{"I5", 16, event{Op: "answer", User: "ann", N: 4, Epoch: 9, At: int64(time.Second)}, complete},
 		{"I6", 15, event{Op: "ready", Node: "n1", Epoch: 40}, complete},
 	} {
-		history, k := slices.Clone(validHistory), newChecker()
-		if k.lossless = true; tc.event.Op != "" {
+		history := slices.Clone(validHistory)
+		if tc.event.Op != "" {
 			history[tc.index] = tc.event
 		}
-		for i, e := range history {
-			e.At += int64(i+1) * int64(time.Millisecond)
-			e.Began, e.Room = e.At, "lobby"
-			k.record(e)
-		}
-		k.checkCommits()
-		k.checkStored("lobby", roomContent{"ann": tc.stored})
-		k.checkTimes(map[string]time.Duration{groupNames[inRoom]: 7 * time.Millisecond})
-		if got := strings.Join(k.problems, "\n"); !strings.Contains(got, tc.want) || tc.want == "" && got != "" {
-			t.Errorf("event %d = %+v, stored %v: problems = %q, want %q", tc.index, tc.event, tc.stored, got, tc.want)
+		for _, overlap := range []bool{false, true} {
+			k := checkDoctored(history, tc.stored, overlap)
+			if got := strings.Join(k.problems, "\n"); !strings.Contains(got, tc.want) || tc.want == "" && got != "" || k.findings != nil {
+				t.Errorf("event %d = %+v, stored %v, overlap %t: problems = %q, findings = %q, want the problem %q",
+					tc.index, tc.event, tc.stored, overlap, got, k.findings, tc.want)
+			}
 		}
 	}
 }
 
-func TestClientMayBeSentAwayOnlyIfNoBackendCanLoadItsRoom(t *testing.T) {
-	lostStore := event{Op: "lost store", Backend: "b1"}
-	killed := event{Op: "killed", Backend: "b2"}
-	cutOff := event{Op: "victim", Node: "n3", N: int(atSilentNode)}
-	for name, tc := range map[string]struct {
-		faults   []event
-		accepted bool
-	}{
-		"each backend has a fault":  {[]event{lostStore, killed, cutOff}, true},
-		"one backend has crashed":   {[]event{lostStore, {Op: "crashed", Backend: "b2"}, cutOff}, true},
-		"one backend is healthy":    {[]event{lostStore, killed}, false},
-		"no store has failed":       {[]event{{Op: "killed", Backend: "b1"}, killed, cutOff}, false},
-		"the cluster has recovered": {[]event{lostStore, killed, cutOff, {Op: "recovered"}}, false},
-	} {
-		k := newChecker()
-		k.record(event{Op: "attached", Backend: "b3", Node: "n3"})
-		k.record(event{Op: "connected", User: "ann", Node: "n1"})
-		for _, fault := range tc.faults {
-			k.record(fault)
-		}
+func checkDoctored(history []event, stored [][2]int, overlap bool) *checker {
+	k := newChecker()
+	k.lossless = true
+	if overlap {
+		k.record(event{Op: "overlap"})
+	}
+	for i, e := range history {
+		e.At += int64(i+1) * int64(time.Millisecond)
+		e.Began, e.Room = e.At, "lobby"
+		k.record(e)
+	}
+	k.checkCommits()
+	k.checkStored("lobby", roomContent{"ann": stored})
+	k.checkTimes(map[string]time.Duration{groupNames[inRoom]: 7 * time.Millisecond})
+	return k
+}
 
-		k.record(event{Op: "disconnected", User: "ann", Text: `1011: "the backend cannot use its store; try again"`})
-		if (len(k.problems) == 0) != tc.accepted {
-			t.Errorf("%s: problems = %q, want accepted = %v", name, k.problems, tc.accepted)
+func TestUnnecessaryDisconnectFailsUnlessRandomFaultsOverlap(t *testing.T) {
+	fault, overlap := event{Op: "fault", Text: "fail store (n2, b1)"}, event{Op: "overlap"}
+	for name, tc := range map[string]struct {
+		before             []event
+		problems, findings int
+	}{
+		"in a directed scenario":       {nil, 1, 0},
+		"under one random fault":       {[]event{fault}, 1, 0},
+		"under overlapping faults":     {[]event{fault, overlap, fault}, 0, 1},
+		"after their repair":           {[]event{fault, overlap, fault, {Op: "recovered"}}, 0, 1},
+		"in the next run":              {[]event{fault, overlap, fault, {Op: "recovered"}, {Op: "run"}}, 1, 0},
+		"from a node that had a fault": {[]event{fault, overlap, {Op: "victim", Node: "n1", N: int(atVictim)}}, 0, 0},
+	} {
+		for _, reason := range []string{"EOF", `code 1001: "move"`, `code 1011: "the backend cannot use its store; try again"`} {
+			k := newChecker()
+			k.record(event{Op: "connected", User: "ann", Node: "n1"})
+			for _, e := range tc.before {
+				k.record(e)
+			}
+
+			k.record(event{Op: "disconnected", User: "ann", Text: reason})
+			if len(k.problems) != tc.problems || len(k.findings) != tc.findings {
+				t.Errorf("%s, %s: problems = %q, findings = %q, want %d and %d", name, reason, k.problems, k.findings, tc.problems, tc.findings)
+			}
 		}
+	}
+}
+
+func TestFindingIsReportedOnceWithTheHistoryOfItsRun(t *testing.T) {
+	k := newChecker()
+	for i, e := range []event{
+		{Op: "fault", Text: "a fault of the previous run"},
+		{Op: "run"},
+		{Op: "connected", User: "ann", Node: "n1"},
+		{Op: "fault", Text: "fail store (n2, b1)"},
+		{Op: "overlap"},
+		{Op: "crashed", Backend: "b2", Room: "load1"},
+		{Op: "disconnected", User: "ann", Room: "lobby", Text: "try again"},
+		{Op: "repair", Text: "fail store (n2, b1)"},
+	} {
+		e.At = time.Date(2000, 1, 1, 0, 0, i, 0, time.Local).UnixNano()
+		k.record(e)
+	}
+
+	want := `I13 at 00:00:06.000: ann in room lobby was disconnected from n1, which had no fault: try again
+The history of this run:
+00:00:03.000 fault fail store (n2, b1)
+00:00:05.000 crashed b2 load1
+00:00:07.000 repair fail store (n2, b1)`
+	if got := k.takeFindings(); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+	if got := k.takeFindings(); got != "" {
+		t.Errorf("reported again: %s", got)
+	}
+}
+
+func TestLostMessageFailsNextToAFinding(t *testing.T) {
+	history := slices.Clone(validHistory)
+	history[15] = event{Op: "disconnected", User: "ann"}
+	k := checkDoctored(history, [][2]int{{1, 3}}, true)
+	if len(k.findings) != 1 || len(k.problems) != 1 || !strings.HasPrefix(k.problems[0], "I3 ") {
+		t.Errorf("problems = %q, findings = %q, want one of I3 and one of I13", k.problems, k.findings)
 	}
 }
 
@@ -137,6 +187,7 @@ func TestMessageThatOneLoadSkipsOrRepeatsIsRejected(t *testing.T) {
 		{"was lost while its backend had the room", []int{1, 3}, nil},
 	} {
 		k := newChecker()
+		k.record(event{Op: "overlap"}) // which excuses neither
 		for load, numbers := range [][]int{tc.first, tc.second} {
 			for _, n := range numbers {
 				k.record(event{Op: "handled", User: "ann", N: n, Backend: fmt.Sprint("b1/", load)})

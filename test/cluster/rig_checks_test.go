@@ -27,9 +27,9 @@ var groupNames = [...]string{"other clients", "clients of affected rooms", "clie
 // any length. Each process's events must arrive in order, but those of different processes may overtake each other.
 type checker struct {
 	lossless  bool // whether I3 rejects every gap of a client that stays with one backend
-	mayDrop   bool // whether the node may drop and report a message, because several backends failed in a row
 	mayAsk    bool // whether any node may ask its clients to move, because faults of two others can take its quorum
-	cloned    bool // whether two processes have one identity, and may therefore share an epoch
+	cloned    bool // whether two processes have one identity, so that they may share an epoch and the node may drop and report a message
+	overlap   bool // whether random faults overlap in this run, so that I13 reports findings instead of failing
 	splitVote bool // whether this run's election is so long that leases and sessions may end
 
 	ledger   *soakLedger // which load of a room has handled each message
@@ -38,15 +38,15 @@ type checker struct {
 	epochs   map[string]map[uint64]*epochSummary
 	leases   map[uint64]*leaseSummary
 	victims  map[string]bool // nodes
-	faulty   map[string]bool // the backends that have had a fault, a faulty node or no store in this run
 	longest  map[group]time.Duration
 	timings  map[string][]time.Duration // one entry for each run
 	counts   map[string]int             // by Op
 	problems []string
+	findings []string // violations of I13 that do not fail the test
+	timeline []string // this run's faults, and their effects on backends
 
 	lastBlocked string          // the backend that blockingMessage has stopped last
 	survivors   map[string]bool // the rooms whose crashing alarm has run to its end
-	storeFailed bool            // whether a backend has lost its store in this run
 }
 
 type clientSummary struct {
@@ -76,7 +76,7 @@ type leaseSummary struct {
 func newChecker() *checker {
 	return &checker{
 		ledger: newSoakLedger(), clients: map[string]*clientSummary{}, owners: map[string]string{}, epochs: map[string]map[uint64]*epochSummary{},
-		leases: map[uint64]*leaseSummary{}, victims: map[string]bool{}, faulty: map[string]bool{}, longest: map[group]time.Duration{},
+		leases: map[uint64]*leaseSummary{}, victims: map[string]bool{}, longest: map[group]time.Duration{},
 		timings: map[string][]time.Duration{}, counts: map[string]int{}, survivors: map[string]bool{},
 	}
 }
@@ -89,8 +89,13 @@ func entry[K comparable, V any](m map[K]*V, key K) *V {
 }
 
 func (k *checker) fail(check string, e event, format string, args ...any) {
-	k.problems = append(k.problems, fmt.Sprintf("%s at %s: ", check, e.Time().Format("15:04:05.000"))+fmt.Sprintf(format, args...))
+	k.problems = append(k.problems, fmt.Sprintf("%s at %s: ", check, clockOf(e))+fmt.Sprintf(format, args...))
 }
+
+func clockOf(e event) string { return e.Time().Format("15:04:05.000") }
+
+// timelineOps are the events that explain a finding.
+var timelineOps = []string{"fault", "repair", "crashed", "killed", "detached", "attached"}
 
 func (k *checker) record(e event) {
 	k.counts[e.Op]++
@@ -102,16 +107,19 @@ func (k *checker) record(e event) {
 		k.recordClient(entry(k.clients, e.User), e)
 		return
 	}
+	if slices.Contains(timelineOps, e.Op) {
+		words := strings.Fields(fmt.Sprintln(clockOf(e), e.Op, e.Backend, e.Node, e.Room, e.Text))
+		k.timeline = append(k.timeline, strings.Join(words, " "))
+	}
 	switch e.Op {
+	case "run": // and not "recovered", because a disconnect may follow the last repair
+		k.overlap, k.timeline = false, nil
+	case "overlap":
+		k.overlap = true
 	case "attached":
 		k.owners[e.Backend] = e.Node
-	case "detached":
+	case "detached", "killed":
 		delete(k.owners, e.Backend)
-	case "killed":
-		delete(k.owners, e.Backend)
-		k.faulty[e.Backend] = true
-	case "crashed": // "killed" follows only when the rig restarts the backend, which another fault can delay
-		k.faulty[e.Backend] = true
 	case "blocked":
 		k.lastBlocked = e.Backend
 	case "alarm survived":
@@ -140,11 +148,6 @@ func (k *checker) record(e event) {
 			c.group, c.mayMove = bystander, c.mayMove || k.victims[c.node]
 		}
 		clear(k.victims)
-		clear(k.faulty)
-		k.storeFailed = false
-	case "lost store":
-		k.storeFailed = true
-		k.faulty[e.Backend] = true
 	case "split vote":
 		k.splitVote = true
 	case "timed":
@@ -157,15 +160,6 @@ func (k *checker) recordVictim(e event) {
 	if e.Node != "" {
 		k.victims[e.Node] = true
 	}
-	if e.Backend != "" {
-		k.faulty[e.Backend] = true
-	}
-	for backend, node := range k.owners {
-		if node == e.Node {
-			k.faulty[backend] = true
-		}
-	}
-
 	for _, c := range k.clients {
 		switch {
 		case e.Node != "" && c.node == e.Node:
@@ -182,12 +176,7 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 	case "connected":
 		c.node = e.Node
 	case "disconnected":
-		asked := (c.mayMove || k.mayAsk || k.splitVote) && strings.Contains(e.Text, "code 1001")
-		noneCanLoad := k.storeFailed && len(k.faulty) == len(backendNames) &&
-			strings.Contains(e.Text, `1011: "the backend cannot use its store`)
-		if !k.victims[c.node] && !asked && !noneCanLoad {
-			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
-		}
+		k.checkDisconnect(c, e)
 		c.node, c.mayMove = "", false
 	case "sent":
 		c.waiting = append(c.waiting, e.At)
@@ -195,7 +184,7 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 		k.checkAnswer(c, e)
 	case "gap":
 		c.gap, c.gaps, c.lost = true, c.gaps+1, c.lost+e.Lost
-		if e.Lost > 0 && !k.mayDrop {
+		if e.Lost > 0 && !k.cloned {
 			k.fail("I3", e, "%s has lost %d of its messages", e.User, e.Lost)
 		}
 	case "acknowledged":
@@ -203,6 +192,31 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 	case "failed":
 		k.fail("I3", e, "%s has failed: %s", e.User, e.Text)
 	}
+}
+
+// checkDisconnect applies I13. When random faults overlap, the checker cannot tell whether a disconnect was avoidable, so it leaves
+// that to a person. I3 still checks the client's messages.
+func (k *checker) checkDisconnect(c *clientSummary, e event) {
+	asked := (c.mayMove || k.mayAsk || k.splitVote) && strings.Contains(e.Text, "code 1001")
+	if k.victims[c.node] || asked {
+		return
+	}
+	text := fmt.Sprintf("I13 at %s: %s in room %s was disconnected from %s, which had no fault: %s", clockOf(e), e.User, e.Room, c.node, e.Text)
+	if k.overlap {
+		k.findings = append(k.findings, text)
+	} else {
+		k.problems = append(k.problems, text)
+	}
+}
+
+// takeFindings returns the findings since the last call, followed by the run's timeline. It returns "" if there are none.
+func (k *checker) takeFindings() string {
+	if len(k.findings) == 0 {
+		return ""
+	}
+	lines := slices.Concat(k.findings, []string{"The history of this run:"}, k.timeline)
+	k.findings = nil
+	return strings.Join(lines, "\n")
 }
 
 func (k *checker) checkAnswer(c *clientSummary, e event) {

@@ -200,6 +200,7 @@ type steadyClients struct {
 	Rooms       []string
 	Hosts       []string // IP addresses of the nodes
 	Pace        time.Duration
+	Seed        uint64 // decides which messages are large
 	OneAddress  bool   // each client knows only its first node
 	CertFile    string // if set, the clients also use TLS and QUIC, and trust this certificate
 }
@@ -226,7 +227,7 @@ func (g *steadyClients) RunOn(sys harness.System) error {
 		}
 		all.Go(func() {
 			time.Sleep(g.Pace * time.Duration(i) / time.Duration(g.Clients)) // spreads the clients' messages over the pace
-			if err := g.runClient(sending, p, roots); err != nil {
+			if err := g.runClient(sending, p, roots, rand.New(rand.NewPCG(g.Seed, uint64(i)))); err != nil {
 				p.emit(event{Op: "failed", Text: err.Error()})
 			}
 		})
@@ -235,7 +236,7 @@ func (g *steadyClients) RunOn(sys harness.System) error {
 	return nil
 }
 
-func (g *steadyClients) runClient(sending context.Context, p player, roots *x509.CertPool) error {
+func (g *steadyClients) runClient(sending context.Context, p player, roots *x509.CertPool, random *rand.Rand) error {
 	token, err := sdk.IssueToken(sdk.Secret(g.Secret), sdk.UserToken{User: p.User, Lifetime: 23 * time.Hour})
 	if err != nil {
 		return err
@@ -263,7 +264,7 @@ func (g *steadyClients) runClient(sending context.Context, p player, roots *x509
 	for tick := time.Tick(g.Pace); err == nil && sending.Err() == nil; <-tick {
 		sent++
 		padding := 50
-		if rand.IntN(20) == 0 {
+		if random.IntN(20) == 0 {
 			padding = 4000 // several packets
 		}
 		p.emit(event{Op: "sent", N: sent})

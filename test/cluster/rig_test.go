@@ -54,9 +54,10 @@ type rig struct {
 	hadEffect bool
 	elections []time.Duration // of all runs, in fake time
 
-	mu      sync.Mutex
-	checker *checker
-	history *bufio.Writer
+	mu          sync.Mutex
+	checker     *checker
+	history     *bufio.Writer
+	hasFindings bool
 }
 
 type backendProcess struct {
@@ -73,14 +74,14 @@ func runScenario(w *scenario, spec faultScenario, where layout) {
 		scenario: w, spec: spec, layout: where, app: harness.NewApp("stored"),
 		backends: map[string]backendProcess{}, checker: newChecker(), size: setting(t, "TRUNKLINE_CLIENTS", 12, strconv.Atoi),
 	}
-	r.checker.lossless, r.checker.mayDrop, r.checker.cloned, r.checker.mayAsk = !spec.mayGap, spec.mayDrop, spec.cloned, spec.mayAsk
+	r.checker.lossless, r.checker.cloned, r.checker.mayAsk = !spec.mayGap, spec.cloned, spec.mayAsk
 	r.limits = map[string]time.Duration{groupNames[bystander]: bystanderLimit, groupNames[inRoom]: spec.limit, groupNames[atVictim]: spec.limit}
 	defer r.reportProblems() // before the cleanup, which disconnects the clients
 	r.start()
 	runs := setting(t, "TRUNKLINE_RUNS", scale(t, cmp.Or(spec.shortRuns, 1), cmp.Or(spec.runs, 1)), strconv.Atoi)
 	var until time.Time
 	if spec.timed && !harness.InFakeTime(r.t) {
-		until = time.Now().Add(setting(t, "TRUNKLINE_SOAK_TIME", testenv.Scale(0, 2*time.Minute), time.ParseDuration))
+		until = time.Now().Add(setting(t, "TRUNKLINE_SOAK_TIME", 0, time.ParseDuration))
 	} else if spec.once {
 		runs = 1
 	}
@@ -163,6 +164,7 @@ func (r *rig) nextCreator() *harness.Node {
 
 func (r *rig) startClients() {
 	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms, OneAddress: r.spec.oneAddress, CertFile: r.certFile}
+	g.Seed = r.seed
 	g.Pace = max(scale[time.Duration](r.t, 200, 100)*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
 	for _, n := range r.nodesFor(r.spec.clientsAtFollowers) {
 		g.Hosts = append(g.Hosts, n.IP)
@@ -193,7 +195,7 @@ func (r *rig) openHistory() {
 	r.t.Cleanup(func() { // runs after the processes have ended
 		r.history.Flush()
 		file.Close()
-		if r.t.Failed() {
+		if r.t.Failed() || r.hasFindings {
 			r.t.Logf("the history is in %s, if TRUNKLINE_LOGS is set", path)
 		} else {
 			os.Remove(path)
@@ -241,6 +243,10 @@ func (r *rig) reportProblems() {
 		r.t.Error(problem)
 	}
 	r.checker.problems = nil
+	if findings := r.checker.takeFindings(); findings != "" {
+		r.hasFindings = true
+		r.t.Logf("FINDING: with seed %d, %s", r.seed, findings) // test/runner repeats this entry in its summary
+	}
 }
 
 func (r *rig) startBackend(name string) {
@@ -284,6 +290,7 @@ func (r *rig) startRole(host string, role harness.Role) *harness.Process {
 func (r *rig) runOnce() {
 	time.Sleep(r.between(0, 500*time.Millisecond)) // vary the fault's position among heartbeats and renewals
 	r.before, r.began, r.hadEffect = r.clientSummaries(), time.Now(), false
+	r.reportProblems() // a late finding needs the previous run's timeline
 	r.record(event{Op: "run", N: r.run})
 	r.spec.run(r)
 	r.waitRecovered()

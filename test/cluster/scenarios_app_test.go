@@ -75,7 +75,7 @@ func (r *rig) waitBackendsHealthy() {
 }
 
 func addTallies(r *rig) {
-	r.tallies, r.links = newTallies(r.t, r.nodes, r.app, "", "1", "2"), r.t.TempDir()
+	r.tallies, r.links = newTallies(r.scenario, r.app, "", "1", "2"), r.t.TempDir()
 	for _, name := range backendNames {
 		harness.Check(r.t, os.Symlink(r.dir, r.storePath(name)))
 	}
@@ -87,7 +87,6 @@ func (r *rig) storePath(backend string) string { return filepath.Join(r.links, b
 // failStore takes the store from one backend, like a lost mount.
 func (r *rig) failStore(backend string) (repair func()) {
 	r.backends[backend].role.lostStore = true
-	r.record(event{Op: "lost store", Backend: backend})
 	harness.Check(r.t, os.Remove(r.storePath(backend)))
 	return func() { harness.Check(r.t, os.Symlink(r.dir, r.storePath(backend))) }
 }
@@ -95,7 +94,7 @@ func (r *rig) failStore(backend string) (repair func()) {
 // crashBackends starts a new room whose handler ends each backend. The returned function waits until the room is contained.
 func (r *rig) crashBackends(handler string) (wait func()) {
 	r.crashingRooms++
-	room := &tallyRoom{id: fmt.Sprint(handler, r.crashingRooms)}
+	room := r.tallies.newRoom(fmt.Sprint(handler, r.crashingRooms))
 	var stop func()
 	switch handler {
 	case "alarm":

@@ -60,6 +60,26 @@ func TestFakeTimeRandomFaults(t *testing.T) {
 	}
 }
 
+// savedSeeds lists the seeds that have failed in a search, by layout. A seed selects other faults once the list of random faults
+// changes, so a bug also needs a directed test.
+var savedSeeds = map[string][]uint64{
+	"world": {
+		2076888140, // two backends crash while the third has no store
+	},
+}
+
+func TestFakeTimeSavedSeeds(t *testing.T) {
+	t.Parallel()
+	for name, seeds := range savedSeeds {
+		for _, seed := range seeds {
+			t.Run(fmt.Sprintf("%s/%d", name, seed), func(t *testing.T) {
+				t.Parallel()
+				runSeed(t, seed, layouts[name])
+			})
+		}
+	}
+}
+
 func runSeed(t *testing.T, seed uint64, where layout) {
 	t.Logf("TRUNKLINE_SEED=%d", seed)
 	bubble.Test(t, func(t *testing.T) {

@@ -168,15 +168,21 @@ func (r *rig) injectFaults(faults map[string]randomFault) {
 	activity := func() int { return r.net.Dropped() + r.count("attached") + r.count("connected") + r.count("loaded") }
 	before := activity()
 	r.affectAll()
+	var injected []string
 	var repairs []func()
 	for i := range 1 + r.random.IntN(3) {
 		name, n, b := names[r.random.IntN(len(names))], r.nodes[(node+i+3)%3], backendNames[(backend+i)%3]
-		r.logFault(fmt.Sprintf("%s (%s, %s)", name, n.Name, b))
+		if i == 1 {
+			r.record(event{Op: "overlap"})
+		}
+		injected = append(injected, fmt.Sprintf("%s (%s, %s)", name, n.Name, b))
+		r.logFault(injected[i])
 		repairs = append(repairs, faults[name](r, n, b))
 		r.supervise(r.between(0, time.Second))
 	}
 	r.supervise(r.between(time.Second, 12*time.Second))
 	for _, i := range r.random.Perm(len(repairs)) {
+		r.record(event{Op: "repair", Text: injected[i]})
 		repairs[i]()
 		r.supervise(r.between(0, time.Second))
 	}

@@ -24,11 +24,10 @@ type faultScenario struct {
 
 	runs, shortRuns int  // default number of runs in one cluster, if not 1
 	once            bool // the fault cannot be repeated
-	timed           bool // with processes, the runs continue for TRUNKLINE_SOAK_TIME
+	timed           bool // with processes, further runs follow until TRUNKLINE_SOAK_TIME has passed, if that is set
 
 	keepsEpochs bool // no room may move
 	mayGap      bool // a client may be away for so long that its backend ends the session
-	mayDrop     bool // the node may drop and report a message
 	mayAsk      bool // any node may ask its clients to move
 	cloned      bool // two processes have one identity
 
@@ -84,7 +83,7 @@ var scenarios = []faultScenario{
 	{name: "F17_SlowDiskExpiresNoLease", run: slowLeadersDisk, keepsEpochs: true},
 	{name: "F18_LeaderWithAFullDiskIsReplaced", run: fillLeadersDisk, prepare: mountSmallDisk, once: true, short: true, needs: theKernel},
 	{name: "F19_TunnelResetsMoveNoRoom", run: resetTunnel, limit: reconnectLimit, keepsEpochs: true, runs: 200},
-	{name: "F20_ClonedBackendLosesNoStoredMessage", run: cloneBackend, mayDrop: true, cloned: true, needs: ownProcess},
+	{name: "F20_ClonedBackendLosesNoStoredMessage", run: cloneBackend, cloned: true, needs: ownProcess},
 	{name: "F21_NodeWithOtherClocksStopsInTime", run: partitionWithOtherClocks, prepare: offsetClocks, limit: partitionLimit, needs: theKernel},
 	{name: "F22_StarvedNodesKeepTheirLeases", run: starveNodes, tunnelsAtFollowers: true, needs: pauses},
 	{name: "F23_NodesDrainInTurn", run: drainNode, limit: drainLimit, keepsEpochs: true, runs: 3},
@@ -116,7 +115,7 @@ var scenarios = []faultScenario{
 	{name: "F44_BlockingMessageStopsFourBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true, needs: pauses},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true},
-	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true, ticking: true, needs: lastRelease},
+	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, runs: 12, mayGap: true, mayAsk: true, timed: true, javaScript: true, ticking: true, needs: lastRelease},
 	{name: "F48_RollingUpgradeLosesNothing", run: upgradeNode, prepare: startAsLastRelease, keepsEpochs: true, runs: 3, shortRuns: 3, javaScript: true, world: true, needs: lastRelease},
 }
 

@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -25,6 +26,7 @@ const tallyHost = "tally.example.com"
 // request that sets their first alarm, so nothing but an alarm loads them again.
 type tallies struct {
 	t     *testing.T
+	seed  uint64
 	nodes harness.Cluster
 	app   harness.App
 	token string
@@ -39,18 +41,24 @@ type tallyRoom struct {
 	id, version string
 	routed      bool // whether its requests use the app's host, and not /room/
 	requests    int  // the number of the last request
+	random      *rand.Rand
 }
 
 // newTallies spreads the rooms over the versions that they require, of which "" is none.
-func newTallies(t *testing.T, nodes harness.Cluster, app harness.App, versions ...string) *tallies {
+func newTallies(w *scenario, app harness.App, versions ...string) *tallies {
 	token, err := sdk.IssueToken(sdk.Secret(app.Secret), sdk.UserToken{User: "caller", Lifetime: 23 * time.Hour})
-	harness.Check(t, err)
-	l := &tallies{t: t, nodes: nodes, app: app, token: token, checker: tallyChecker{}}
+	harness.Check(w.t, err)
+	l := &tallies{t: w.t, seed: w.seed, nodes: w.nodes, app: app, token: token, checker: tallyChecker{}}
 	for i := range 12 {
-		room := &tallyRoom{id: fmt.Sprint("tally", i+1), version: versions[i%len(versions)], routed: i%2 == 0}
+		room := l.newRoom(fmt.Sprint("tally", i+1))
+		room.version, room.routed = versions[i%len(versions)], i%2 == 0
 		l.rooms, l.checker[room.id] = append(l.rooms, room), &tallySummary{version: room.version}
 	}
 	return l
+}
+
+func (l *tallies) newRoom(id string) *tallyRoom {
+	return &tallyRoom{id: id, random: rand.New(rand.NewPCG(l.seed, uint64(crc32.ChecksumIEEE([]byte(id)))))}
 }
 
 func (l *tallies) record(e event) {
@@ -98,7 +106,7 @@ func (l *tallies) call(ctx context.Context, room *tallyRoom) {
 		if err := l.count(room, ""); err != nil {
 			l.t.Error(err)
 		}
-		switch rand.IntN(30) {
+		switch room.random.IntN(30) {
 		case 0:
 			l.post(room, "throw", "")
 		case 1, 2:
@@ -147,7 +155,7 @@ func (l *tallies) post(room *tallyRoom, body, version string) (status int, respo
 	if version != "" {
 		header.Set("Trunkline-Backend-Version", version)
 	}
-	n := l.nodes[rand.IntN(len(l.nodes))]
+	n := l.nodes[room.random.IntN(len(l.nodes))]
 	return n.Do(http.MethodPost, "http://"+n.Client+path+room.id+"/count", header, body)
 }
 

@@ -27,7 +27,7 @@ const distantRoom = "distant"
 
 // startStoredApp starts the app on the backends of the release in source.
 func (w *scenario) startStoredApp(source string) *storedApp {
-	a := &storedApp{tallies: newTallies(w.t, w.nodes, harness.NewApp("stored"), ""), dir: harness.MemoryDir(w.t)}
+	a := &storedApp{tallies: newTallies(w, harness.NewApp("stored"), ""), dir: harness.MemoryDir(w.t)}
 	a.releasedScript = filepath.Join(source, "test/cluster", rolesScript)
 	for _, file := range []string{"../harness/write-line.mjs", rolesScript} {
 		script, err := os.ReadFile(file)
@@ -36,7 +36,7 @@ func (w *scenario) startStoredApp(source string) *storedApp {
 	}
 	a.replaceBackends(true)
 	a.start()
-	_, err := a.postUntilAnswered(&tallyRoom{id: distantRoom}, "tomorrow", "")
+	_, err := a.postUntilAnswered(a.newRoom(distantRoom), "tomorrow", "")
 	harness.Check(w.t, err)
 	harness.WaitFor(w.t, "the room with the distant alarm to rest", func() bool {
 		a.distantAlarm = a.distantAlarmAt(w.nodes[0])
