@@ -72,11 +72,14 @@ test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 test-all: test ## also run lint, govulncheck, the site's build, the race detector, browsers, faults, compatibility and real software (needs root)
 	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(ALL_STAGES)
 
-test-nightly: ## run random faults, soaks, fuzzing and mutants, and today's share of the slowest tests; its budget is two hours (needs root)
+test-nightly: ## run today's share of the release's long tests, with fixed seeds; its budget is two hours (needs root)
 	@$(NIGHTLY_SETTINGS) $(STAGES) '$(or $(STEPS),$(NIGHTLY_STEPS))'
 
+test-search: ## search for new bugs with fuzzing, new random seeds and repeated tests; never blocks a release (needs root)
+	@$(SEARCH_SETTINGS) $(STAGES) '$(or $(STEPS),$(SEARCH_STEPS))'
+
 test-release: override SECOND_TRY :=
-test-release: test-all ## run every test at full length, without a second try; takes many hours (needs root)
+test-release: test-all ## run the release gate: test-all and the long tests, with fixed seeds and no retries; takes hours (needs root)
 	@$(STAGES) -append '$(RELEASE_STEPS)'
 
 # The slowest packages start first, so that no core is idle at the end.

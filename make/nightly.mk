@@ -1,27 +1,35 @@
-# The long tests of `make test-nightly` and `make test-release`. Those of deployments are in release.mk.
+# The long tests of `make test-release` and `make test-nightly`, and the searches of `make test-search`. Deployments are in release.mk.
 
-RELEASE_STEPS := simulation fuzz race-rest race-faults race-node hundred-nodes runbooks older-releases compat repeat scenarios world-scenarios \
-  mutants long-deployments terraform-test helm-test random-faults soak-faults soak-messages soak
+# These steps gate a release, so all of them use fixed seeds.
+RELEASE_STEPS := simulation race-rest race-faults race-node hundred-nodes runbooks older-releases compat scenarios world-scenarios \
+  mutants long-deployments terraform-test helm-test
 
-# A night has two hours on two cores. So it shortens the random tests, and DAY, from 1 to 7, chooses one of the WEEKLY lists and a
-# seventh of the scenarios, the mutants and the packages to repeat.
+# The nightly run works through the same steps in a week, so that a release holds no surprises. DAY, from 1 to 7, chooses one of the
+# WEEKLY lists and a seventh of the scenarios and the mutants.
 DAY              ?= $(shell date -u +%u)
-NIGHTLY_SETTINGS  = env DAY=$(DAY) TRUNKLINE_DAY=$(DAY) SOAK_TIME=8m FUZZTIME=10s REPEAT=12
-NIGHTLY_STEPS    := race-rest mutants repeat fuzz simulation random-faults \
-  weekly long-deployments older-releases compat soak-messages process-scenarios daily-scenarios
+NIGHTLY_SETTINGS  = env DAY=$(DAY) TRUNKLINE_DAY=$(DAY)
+NIGHTLY_STEPS    := race-rest mutants simulation weekly long-deployments older-releases compat process-scenarios daily-scenarios
 
 WEEKLY_1 := terraform-modules terraform-openstack
 WEEKLY_2 := terraform-aws
-WEEKLY_3 := helm-test runbooks
+WEEKLY_3 := helm-test
 WEEKLY_4 := race-node
 WEEKLY_5 := hundred-nodes
 WEEKLY_6 := race-faults
-WEEKLY_7 := soak-faults
+WEEKLY_7 := runbooks
 weekly: $(WEEKLY_$(DAY))
+
+# Searches try new inputs, seeds or goroutine orders on each run, so they can fail on unchanged code and must not gate a release.
+# DAY chooses a seventh of the scenarios and of the packages to repeat.
+SEARCH_SETTINGS = $(NIGHTLY_SETTINGS) SOAK_TIME=8m SOAK=1 FUZZTIME=10s REPEAT=12
+SEARCH_STEPS   := fuzz random-schedules random-faults random-scenarios repeat soak-messages soak-faults soak
 
 SCHEDULES ?= 100000
 simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check the invariants
 	@$(LOGGED) $(GO_TEST) ./test/simulation -schedules $(SCHEDULES)
+
+random-schedules: ## run SCHEDULES further schedules with new seeds
+	@$(LOGGED) env TRUNKLINE_SOAK=1 $(GO_TEST) ./test/simulation -run TestSchedules -schedules $(SCHEDULES)
 
 FUZZTIME ?= 30s
 fuzz: ## run each fuzz target for FUZZTIME (30s)
@@ -60,6 +68,8 @@ runbooks: build ## follow the commands of docs/operations on real nodes
 mutants: build npm $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails; RULE selects those whose rule has a text
 	@$(LOGGED) env GOGC=400 TRUNKLINE_RULE="$${RULE:-}" go test -count=1 -timeout 3h -v -tags nightly ./test/mutants
 
+# With an empty SEED, each scenario draws a new one.
+SEED     ?= 1
 ONLY     ?= F
 PARALLEL ?= 1
 LIMITS   ?= 1
@@ -78,11 +88,17 @@ process-scenarios: build ## run the scenarios that cannot run in fake time, with
 
 # In odd weeks these scenarios run in one region, and in even weeks across the world.
 WEEK ?= $(shell date -u +%V)
+DAILY = 'Test$(if $(filter %0 %2 %4 %6 %8,$(WEEK)),World)Scenarios/($(shell seq -s '|' -f F%02g $(DAY) 7 99))'
 daily-scenarios: build
-	@$(SCENARIOS) $(TEST_SCENARIOS) 'Test$(if $(filter %0 %2 %4 %6 %8,$(WEEK)),World)Scenarios/($(shell seq -s '|' -f F%02g $(DAY) 7 99))'
+	@$(SCENARIOS) $(TEST_SCENARIOS) $(DAILY)
+
+random-scenarios: SEED :=
+random-scenarios: build
+	@$(SCENARIOS) $(TEST_SCENARIOS) $(DAILY)
 
 SOAK_TIME ?= 60m
-SOAK_TEST  = $(LOGGED) env TRUNKLINE_SOAK=1 TRUNKLINE_SOAK_TIME=$(SOAK_TIME) go test -tags e2e -count=1 -timeout 0 -v ./test/cluster -run
+SOAK_TEST  = $(LOGGED) env TRUNKLINE_SOAK=1 TRUNKLINE_SOAK_TIME=$(SOAK_TIME) TRUNKLINE_LOGS=$(BUILD)/scenarios/$$$$ \
+  go test -tags e2e -count=1 -timeout 0 -v ./test/cluster -run
 
 random-faults: ## run random faults with new seeds on whole clusters in fake time, for SOAK_TIME (60m)
 	@$(SOAK_TEST) TestFakeTimeRandomFaults
@@ -90,7 +106,8 @@ random-faults: ## run random faults with new seeds on whole clusters in fake tim
 soak-messages: ## account for every message of 2,000 clients under random faults, for SOAK_TIME (60m; needs root)
 	@$(SOAK_TEST) TestNoMessageIsLostWhileEverythingBreaks
 
-soak-faults: build ## run scenarios F33 and F47, up to three random faults at once, for SOAK_TIME each (60m; needs root)
+soak-faults: SEED :=
+soak-faults: build ## run scenarios F33 and F47 with new seeds, up to three random faults at once, for SOAK_TIME each (60m; needs root)
 	@$(SCENARIOS) TRUNKLINE_SOAK_TIME=$(SOAK_TIME) $(TEST_SCENARIOS) 'TestScenarios/(F33|F47)'
 
 SOAK ?= 5

@@ -69,15 +69,18 @@ compat-clustered: build-race npm ## test the published Hathora packages and the 
 cluster: build ## test clusters of processes with network and disk faults (needs root)
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 3 -skip TestFakeTime ./test/cluster
 
-fake-time: ## run the fault scenarios with their time limits, and random faults, on whole clusters in fake time
+fake-time: ## run the fault scenarios with their time limits, and random faults with fixed seeds, on whole clusters in fake time
 	@$(LOGGED) env GOGC=400 $(GO_TEST) -run TestFakeTime ./test/cluster
 
 js-node: build $(JS_TOOLS) ## run the JavaScript tests that wait for a real node (needs root)
 	@$(LOGGED) unshare --net sh -c 'ip link set lo up && npm run --silent --prefix $(JS) test:node'
 
-# The quick start uses the default ports, so it gets a network namespace.
-quick-start: build $(JS_TOOLS) ## follow the README's quick start (needs root)
-	@$(LOGGED) unshare --net sh -c 'ip link set lo up && node --test test/quick-start.test.js'
+# The quick start uses the default ports, so it gets a network namespace. That cannot reach npm's registry, so the starter is installed first.
+quick-start: build $(JS_TOOLS) ## follow the README's quick start, and run a starter's `npm run dev` and `npm test` (needs root)
+	rm -rf $(BUILD)/my-game
+	bin/trunkline new $(BUILD)/my-game >/dev/null
+	cd $(BUILD)/my-game && npm install --prefer-offline --no-audit --no-fund
+	@$(LOGGED) env STARTER=$(BUILD)/my-game unshare --net sh -c 'ip link set lo up && node --test test/quick-start.test.js'
 
 # The players of test/world run in the test's process, so that gets a network namespace without a route outward.
 world: build $(JS_TOOLS) ## test places and round trips across three distant regions (needs root)

@@ -1,4 +1,5 @@
-// Follows the quick start of README.md, with its commands and its ports. It runs on Linux, macOS and Windows, and needs only Go and Node.
+// Follows the quick start of README.md, with its commands and its ports, and then runs a starter's scripts. It runs on Linux, macOS and
+// Windows, and needs only Go and Node. STARTER names the directory of a project after `trunkline new` and `npm install`.
 
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
@@ -6,8 +7,10 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
 import { connect } from "../sdk/js/client/client.js";
 
 const ROOT = new URL("..", import.meta.url);
@@ -16,18 +19,33 @@ const DEV_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd5673
 const IS_WINDOWS = process.platform === "win32";
 const WebSocket = globalThis.WebSocket ?? createRequire(new URL("sdk/js/", ROOT))("ws"); // Node 20 has none
 
-/** A terminal that runs one of the README's commands. */
+/** @param {number} terminal as in the command's comment */
+function readmeCommand(terminal) {
+  const command = README.match(new RegExp(`^(.*?) +# terminal ${terminal}\\b`, "m"))?.[1];
+  assert.ok(command, `README.md has no command for terminal ${terminal}`);
+  return command;
+}
+
+function starterDirectory() {
+  assert.ok(process.env.STARTER, "set STARTER to the directory of an installed project, or run `make quick-start`");
+  return resolve(process.env.STARTER);
+}
+
+/** @param {string | URL} url */
+const responds = (url) => fetch(url).then((response) => response.ok, () => false);
+
+/** A terminal that runs one command. */
 class Terminal {
+  output = "";
   #child;
   #closed;
 
-  /** @param {number} number as in the command's comment */
-  constructor(number) {
-    const command = README.match(new RegExp(`^(.*?) +# terminal ${number}\\b`, "m"))?.[1];
-    assert.ok(command, `README.md has no command for terminal ${number}`);
-
-    const [program, ...args] = command.split(" ");
-    this.#child = spawn(program, args, { cwd: ROOT, stdio: ["ignore", "pipe", "pipe"], detached: !IS_WINDOWS });
+  /** @param {string} command @param {string | URL} cwd */
+  constructor(command, cwd = ROOT) {
+    const shell = IS_WINDOWS && command.startsWith("npm "); // there, npm is a batch file
+    const [program, ...args] = shell ? [command] : command.split(" ");
+    this.#child = spawn(program, args, { cwd, shell, stdio: ["ignore", "pipe", "pipe"], detached: !IS_WINDOWS });
+    this.#child.stdout.on("data", (data) => this.output += data);
     this.#child.stdout.pipe(process.stderr);
     this.#child.stderr.pipe(process.stderr);
     this.#closed = once(this.#child, "close");
@@ -62,8 +80,8 @@ class Chat {
 
 // The time limit includes the first build.
 test("two users stay connected while the chat's backend is stopped and started", { timeout: 15 * 60_000 }, async (t) => {
-  const node = new Terminal(1);
-  let backend = new Terminal(2);
+  const node = new Terminal(readmeCommand(1));
+  let backend = new Terminal(readmeCommand(2));
   /** @type {Chat[]} */
   const chats = [];
   t.after(async () => {
@@ -83,7 +101,7 @@ test("two users stay connected while the chat's backend is stopped and started",
 
   const page = README.match(/Open <(.*?)>/)?.[1];
   assert.ok(page, "README.md names no page to open");
-  await until(() => fetch(page).then((response) => response.ok, () => false), t.signal);
+  await until(() => responds(page), t.signal);
 
   const room = randomUUID(); // the backend keeps the rooms of earlier runs
   const ann = new Chat(room, "Ann"), bob = new Chat(room, "Bob");
@@ -94,7 +112,48 @@ test("two users stay connected while the chat's backend is stopped and started",
 
   await backend.stop();
   bob.room.send("after");
-  backend = new Terminal(2);
+  backend = new Terminal(readmeCommand(2));
   await until(() => chats.every((chat) => chat.text === "Ann: before\nBob: after\n"));
   for (const { statuses } of chats) assert.ok(!statuses.includes("reconnecting"), `a user has lost the connection: ${statuses}`);
+});
+
+test("a starter's `npm test` passes", () => {
+  const env = { ...process.env, NODE_TEST_CONTEXT: undefined }; // with this variable, a nested `node --test` runs nothing and passes
+  const { status, stdout, stderr } = spawnSync("npm test", { cwd: starterDirectory(), env, shell: true, encoding: "utf8", timeout: 5 * 60_000 });
+
+  assert.equal(status, 0, stdout + stderr);
+  assert.match(stdout, /\bpass [1-9]/);
+});
+
+test("a starter's `npm run dev` serves the page and the rooms until it is stopped", { timeout: 5 * 60_000 }, async (t) => {
+  const project = starterDirectory();
+  const dev = new Terminal("npm run dev", project);
+  t.after(() => dev.stop());
+
+  let addresses;
+  while (!(addresses = dev.output.match(/Play at (\S+) .* (http:\S+)\r?\n/))) {
+    assert.ok(dev.isRunning, "npm run dev has exited");
+    await sleep(50, undefined, { signal: t.signal }); // the interval of polling
+  }
+  const [, page, nodeConsole] = addresses;
+  assert.ok(await responds(nodeConsole), "the node's console does not respond");
+
+  const html = await (await fetch(page)).text();
+  const entry = html.match(/<script type="module" src="(\/web\/[^"]+)"/)?.[1];
+  assert.ok(entry, `the page has no script: ${html}`);
+  const script = await fetch(new URL(entry, page));
+  assert.match(`${script.status} ${script.headers.get("content-type")}`, /^200 .*javascript/);
+
+  // Like the page, the players use the project's own SDK, and reach the node through Vite.
+  const sdk = await import(pathToFileURL(createRequire(join(project, "package.json")).resolve("@trunkline/rooms/client")).href);
+  const nodes = new URL("node", page).href;
+  const ann = (await sdk.connect({ nodes, WebSocket })).lobby(), bob = (await sdk.connect({ nodes, WebSocket })).lobby();
+  t.after(() => Promise.all([ann.close(), bob.close()]));
+  const match = await ann.invite();
+  await bob.sit(match);
+  assert.equal(await bob.find(), match);
+  await Promise.all([ann.close(), bob.close()]);
+
+  await dev.stop();
+  for (const url of [page, nodeConsole]) assert.ok(!await responds(url), `${url} still responds`);
 });

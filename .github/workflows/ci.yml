@@ -31,6 +31,8 @@ jobs:
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v7
         with: {name: "logs-${{ strategy.job-index }}", path: logs-*.tgz, overwrite: true, retention-days: 7}
+  node:
+    uses: ./.github/workflows/node.yml
   gate:
     needs: test
     runs-on: ubuntu-24.04

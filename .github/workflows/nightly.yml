@@ -1,4 +1,5 @@
-# Runs the steps of `make test-nightly` side by side. test/gate compares the list with make/nightly.mk.
+# Runs the steps of `make test-nightly` side by side. They use the seeds of a release, so a failure here would also block one.
+# test/gate compares the list with make/nightly.mk.
 name: Nightly
 on:
   schedule: [{cron: "17 2 * * *"}]
@@ -9,8 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [process-scenarios, daily-scenarios, weekly, random-faults simulation fuzz, soak-messages older-releases, race-rest compat,
-          mutants, repeat, long-deployments]
+        steps: [process-scenarios, daily-scenarios, weekly, simulation older-releases, race-rest compat, mutants, long-deployments]
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts, and wait for processes that only an init collects. Chromium and the disks of simulated
     # nodes need more than Docker's 64 MB in /dev/shm.

@@ -1,5 +1,6 @@
-# Does on macOS and Windows what a new user does: the README's quick start, a new project, and the two builds of
-# `npm run deploy`. The steps run in bash on macOS, and in PowerShell on Windows. `make quick-start` is the part that CI runs on Linux.
+# Does on macOS and Windows what a new user does: the README's quick start, a new project with its `npm run dev` and `npm test`, and
+# the two builds of `npm run deploy`. The steps run in bash on macOS, and in PowerShell on Windows. `make quick-start` is the part
+# that CI runs on Linux.
 name: Quick start
 on:
   push: {branches: [main]}
@@ -22,11 +23,12 @@ jobs:
         with: {node-version: 24}
       - if: runner.os == 'macOS'
         run: for n in 2 3 4 5; do sudo ifconfig lo0 alias 127.0.0.$n; done
-      - run: node --test test/quick-start.test.js
       # Each command is a step, because PowerShell goes on after a program has failed.
       - run: go run ./cmd/trunkline new ../my-game
       - run: npm install
         working-directory: ../my-game
+      - run: node --test test/quick-start.test.js
+        env: {STARTER: ../my-game}
       - run: go run -C "${{ github.workspace }}" ./deploy/package deb amd64
         working-directory: ../my-game
       - run: npm run build

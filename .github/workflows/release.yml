@@ -17,14 +17,15 @@ jobs:
   test:
     needs: version
     uses: ./.github/workflows/ci.yml
-  # These are the steps that `make test-release` adds. test/gate compares the list with make/nightly.mk.
+  # These are the steps that `make test-release` adds. test/gate compares the list with make/nightly.mk. They use fixed seeds:
+  # fuzzing and new seeds are in search.yml, which a release does not wait for.
   long:
     needs: version
     strategy:
       fail-fast: false
       matrix:
-        steps: [simulation fuzz, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat, repeat, scenarios,
-          world-scenarios, mutants, long-deployments, terraform-test, helm-test, random-faults, soak-faults, soak-messages, soak]
+        steps: [simulation, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat, scenarios, world-scenarios,
+          mutants, long-deployments, terraform-test, helm-test]
     runs-on: ubuntu-24.04
     container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 350
@@ -35,11 +36,8 @@ jobs:
       - if: matrix.steps == 'terraform-test'
         run: apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq nftables
       - run: .ci/run steps STEPS='${{ matrix.steps }}'
-  node:
-    needs: version
-    uses: ./.github/workflows/node.yml
   publish:
-    needs: [test, long, node]
+    needs: [test, long]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions: {contents: write, packages: write}
@@ -89,8 +87,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
-        with: {node-version: 20}
-      - run: npm install --global npm@11 # as in CI
+        with: {node-version: 24}
       - uses: actions/configure-pages@v6
         id: pages
       - run: make site-build

@@ -18,11 +18,11 @@ func TestEveryTestBelongsToATarget(t *testing.T) {
 	testenv.NeedTools(t, "make")
 	steps := stepsOf(t, "test-release")
 	inRelease := dryRun(t, steps...)
-	known := slices.Concat(steps, stepsOf(t, "test-nightly"), loggedSteps(inRelease))
+	known := slices.Concat(steps, stepsOf(t, "test-nightly"), stepsOf(t, "test-search"), loggedSteps(inRelease))
 	for _, rule := range makeRule.FindAllStringSubmatch(readMakefile(t), -1) {
 		isBenchmark := strings.Contains(rule[2], "-run '^$$' -bench ")
 		if goTest.MatchString(rule[2]) && !isBenchmark && !slices.Contains(known, rule[1]) {
-			t.Errorf("`make %s` runs tests, but is no part of test-release or test-nightly", rule[1])
+			t.Errorf("`make %s` runs tests, but is not part of test-release, test-nightly or test-search", rule[1])
 		}
 	}
 	selections := selectionsOf(inRelease)
@@ -45,11 +45,48 @@ func TestAWeekOfNightsHasTheStepsOfARelease(t *testing.T) {
 	for day := range 7 {
 		week = append(week, loggedSteps(dryRun(t, "weekly", fmt.Sprint("DAY=", day+1)))...)
 	}
-	// daily-scenarios has a seventh of the first two, and random-faults stands in for the others.
-	week = append(week, "scenarios", "world-scenarios", "soak", "soak-processes", "soak-compat")
+	week = append(week, "scenarios", "world-scenarios") // daily-scenarios runs a seventh of them
 	for _, step := range loggedSteps(dryRun(t, longSteps(t)...)) {
 		if !slices.Contains(week, step) {
 			t.Errorf("no night runs %s", step)
+		}
+	}
+}
+
+func TestOnlySearchesTryNewInputs(t *testing.T) {
+	testenv.NeedTools(t, "make")
+	for _, target := range []string{"test-release", "test-nightly"} {
+		for command := range strings.Lines(dryRun(t, stepsOf(t, target)...)) {
+			if isSearch(command) {
+				t.Errorf("`make %s` can fail on unchanged code, so move this to SEARCH_STEPS: %s", target, command)
+			}
+		}
+	}
+	for _, step := range stepsOf(t, "test-search") {
+		if !slices.ContainsFunc(strings.Split(dryRun(t, step), "\n"), isSearch) {
+			t.Errorf("`make %s` tries nothing new, so it belongs in RELEASE_STEPS", step)
+		}
+	}
+}
+
+// isSearch reports whether a command fuzzes, repeats tests, draws new seeds, or tries as many as fit into a given time.
+func isSearch(command string) bool {
+	return searchCommand.MatchString(command) || strings.Contains(command, "TRUNKLINE_SOAK=1") && !fixedSeed.MatchString(command)
+}
+
+// Without testenv.SeedRapid, a property test draws a new seed on each run.
+func TestPropertyTestsHaveAFixedSeed(t *testing.T) {
+	seeded, users := map[string]bool{}, map[string]bool{}
+	walkFiles(t, func(file string) {
+		if dir := path.Dir(file); strings.HasSuffix(file, "_test.go") && dir != "test/gate" {
+			source := readFile(t, file)
+			seeded[dir] = seeded[dir] || strings.Contains(source, "testenv.SeedRapid()")
+			users[dir] = users[dir] || strings.Contains(source, `"pgregory.net/rapid"`)
+		}
+	})
+	for dir, usesRapid := range users {
+		if usesRapid && !seeded[dir] {
+			t.Errorf("%s has property tests, so its TestMain must call testenv.SeedRapid", dir)
 		}
 	}
 }
@@ -62,6 +99,7 @@ func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
 		"ci.yml":      slices.DeleteFunc(stepsOf(t, "test-all"), func(step string) bool { return slices.Contains(others, step) }),
 		"nightly.yml": stepsOf(t, "test-nightly"),
 		"release.yml": longSteps(t),
+		"search.yml":  stepsOf(t, "test-search"),
 	} {
 		matrix := workflowSteps.FindString(readFile(t, ".github/workflows/"+workflow))
 		_, list, _ := strings.Cut(matrix, "[")
@@ -76,7 +114,7 @@ func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
 
 func TestOnlyTestAllGivesASecondTry(t *testing.T) {
 	testenv.NeedTools(t, "make")
-	for target, want := range map[string]int{"test": 0, "test-all": 1, "test-nightly": 0, "test-release": 0} {
+	for target, want := range map[string]int{"test": 0, "test-all": 1, "test-nightly": 0, "test-release": 0, "test-search": 0} {
 		if got := strings.Count(dryRun(t, target, "SECOND_TRY=1"), "-second-try"); got != want {
 			t.Errorf("`make %s` has %d runs with a second try, want %d", target, got, want)
 		}
@@ -91,6 +129,8 @@ var (
 	workflowSteps = regexp.MustCompile(` steps: \[[^\]]+\]`)
 	targetName    = regexp.MustCompile(`[a-z][a-z0-9-]*`)
 	goTest        = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
+	searchCommand = regexp.MustCompile(`runner step .*(fuzz\.sh|repeat\.sh| -fuzz| -shuffle|TRUNKLINE_SOAK_TIME=)`)
+	fixedSeed     = regexp.MustCompile(`TRUNKLINE_SEED=\d`)
 	testName      = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 )
 

@@ -8,9 +8,7 @@ runs:
   using: composite
   steps:
     - uses: actions/setup-node@v6
-      with: {node-version: 20}
-    - run: npm install --global npm@11 # Node 20 comes with npm 10, and the lock files and the tests are made with 11
-      shell: bash
+      with: {node-version: 24}
     - run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2 zstd # for micromamba and the cache
       shell: bash
     - uses: mamba-org/setup-micromamba@v3
