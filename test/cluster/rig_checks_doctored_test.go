@@ -141,11 +141,19 @@ The history of this run:
 00:00:03.000 fault fail store (n2, b1)
 00:00:05.000 crashed b2 load1
 00:00:07.000 repair fail store (n2, b1)`
-	if got := k.takeFindings(); got != want {
+	if got := k.takeFindings(""); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
-	if got := k.takeFindings(); got != "" {
+	if got := k.takeFindings(""); got != "" {
 		t.Errorf("reported again: %s", got)
+	}
+}
+
+func TestKnownFindingHidesNoOther(t *testing.T) {
+	k := newChecker()
+	k.findings = []string{"no store", "a reset", "no store"}
+	if got, want := k.takeFindings("no store"), "a reset\nThe history of this run:"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

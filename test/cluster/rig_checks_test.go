@@ -209,14 +209,19 @@ func (k *checker) checkDisconnect(c *clientSummary, e event) {
 	}
 }
 
-// takeFindings returns the findings since the last call, followed by the run's timeline. It returns "" if there are none.
-func (k *checker) takeFindings() string {
-	if len(k.findings) == 0 {
+// takeFindings returns the findings since the last call, followed by the run's timeline, or "" if there are none. It omits those
+// that contain known, unless that is empty.
+func (k *checker) takeFindings(known string) string {
+	const shown = 10 // clients retry until the repair, so the others are usually repetitions
+	lines := slices.DeleteFunc(k.findings, func(f string) bool { return known != "" && strings.Contains(f, known) })
+	k.findings = nil
+	if len(lines) == 0 {
 		return ""
 	}
-	lines := slices.Concat(k.findings, []string{"The history of this run:"}, k.timeline)
-	k.findings = nil
-	return strings.Join(lines, "\n")
+	if len(lines) > shown {
+		lines = append(lines[:shown], fmt.Sprintf("and %d more", len(lines)-shown))
+	}
+	return strings.Join(slices.Concat(lines, []string{"The history of this run:"}, k.timeline), "\n")
 }
 
 func (k *checker) checkAnswer(c *clientSummary, e event) {

@@ -243,7 +243,7 @@ func (r *rig) reportProblems() {
 		r.t.Error(problem)
 	}
 	r.checker.problems = nil
-	if findings := r.checker.takeFindings(); findings != "" {
+	if findings := r.checker.takeFindings(r.spec.knownFinding); findings != "" {
 		r.hasFindings = true
 		r.t.Logf("FINDING: with seed %d, %s", r.seed, findings) // test/runner repeats this entry in its summary
 	}

@@ -54,35 +54,38 @@ func TestFakeTimeRandomFaults(t *testing.T) {
 
 			for seed := first; (seed < first+count || time.Now().Before(until)) && !t.Failed(); seed++ {
 				// As a subtest, a failure is reported without the output of the seeds that have passed.
-				t.Run(fmt.Sprint(seed), func(t *testing.T) { runSeed(t, seed, where) })
+				t.Run(fmt.Sprint(seed), func(t *testing.T) { runSeed(t, overlappingFaults, seed, where) })
 			}
 		})
 	}
 }
 
-// savedSeeds lists the seeds that have failed in a search, by layout. A seed selects other faults once the list of random faults
-// changes, so a bug also needs a directed test.
-var savedSeeds = map[string][]uint64{
-	"world": {
-		2076888140, // two backends crash while the third has no store
-	},
+// savedSeeds lists seeds from earlier searches. A seed selects other faults once the list of random faults changes, so a bug also needs
+// a directed test.
+var savedSeeds = []struct {
+	layout       string
+	seed         uint64
+	knownFinding string
+}{
+	// Two backends crash while the third has no store, so none can load a room and the clients have to retry.
+	{"world", 2076888140, "the backend cannot use its store"},
 }
 
 func TestFakeTimeSavedSeeds(t *testing.T) {
 	t.Parallel()
-	for name, seeds := range savedSeeds {
-		for _, seed := range seeds {
-			t.Run(fmt.Sprintf("%s/%d", name, seed), func(t *testing.T) {
-				t.Parallel()
-				runSeed(t, seed, layouts[name])
-			})
-		}
+	for _, saved := range savedSeeds {
+		t.Run(fmt.Sprint(saved.layout, "/", saved.seed), func(t *testing.T) {
+			t.Parallel()
+			spec := overlappingFaults
+			spec.knownFinding = saved.knownFinding
+			runSeed(t, spec, saved.seed, layouts[saved.layout])
+		})
 	}
 }
 
-func runSeed(t *testing.T, seed uint64, where layout) {
+func runSeed(t *testing.T, spec faultScenario, seed uint64, where layout) {
 	t.Logf("TRUNKLINE_SEED=%d", seed)
 	bubble.Test(t, func(t *testing.T) {
-		runScenario(newScenarioWith(t, fakeTime{}, seed, where.voters, where.others), overlappingFaults, where)
+		runScenario(newScenarioWith(t, fakeTime{}, seed, where.voters, where.others), spec, where)
 	})
 }

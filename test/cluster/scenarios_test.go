@@ -31,6 +31,8 @@ type faultScenario struct {
 	mayAsk      bool // any node may ask its clients to move
 	cloned      bool // two processes have one identity
 
+	knownFinding string // for a saved seed, a part of the finding that has been explained and is no longer reported
+
 	nonVoter                               bool // the cluster has a fourth node
 	oneAddress                             bool // each backend and client is configured with one node
 	javaScript                             bool // with processes, scriptBackend and one more client of each room use the JavaScript SDKs
