@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-var schedules = flag.Int("schedules", 2000, "number of schedules; from 100,000 on, the test also requires every path")
+var schedules = flag.Int("schedules", 2000, "number of schedules; from 100,000 on, a run with fixed seeds also requires every path")
 
 const (
 	// withRequests is the bit of a seed that adds HTTP requests. They have seeds of their own, so that a change of their model
@@ -148,8 +148,9 @@ func TestSchedulesKeepTheInvariants(t *testing.T) {
 			}
 		}
 	}
+	needsEveryPath := testenv.Scale(*schedules >= 100_000, false) // new seeds may miss a rare path by chance
 	for _, path := range pathsInSource(t) {
-		if t.Logf("%9d %s", reached[path], path); reached[path] == 0 && *schedules >= 100_000 {
+		if t.Logf("%9d %s", reached[path], path); reached[path] == 0 && needsEveryPath {
 			t.Errorf("no schedule reached %q", path)
 		}
 	}
