@@ -97,7 +97,13 @@ export class RequestHead {
   /** @param {Buffer} [body] @param {AbortSignal} [signal] @returns {Request} */
   toRequest(body, signal) {
     const content = body?.length && !this.onlyReads ? /** @type {BodyInit} */ (body) : null;
-    return watchParsing(new Request(this.#origin + this.target, { method: this.method, headers: this.headers, body: content, signal }));
+    const url = this.#origin + this.target, init = { method: this.method, headers: this.headers, body: content };
+    try {
+      return watchParsing(new Request(url, { ...init, signal }));
+    } catch {
+      // Node 24 rejects a signal that is not its own, as under jsdom. Any other error is thrown again here.
+      return watchParsing(Object.defineProperty(new Request(url, init), "signal", { value: signal }));
+    }
   }
 
   /**
