@@ -77,7 +77,7 @@ func TestServerWaitContinuesWhenARoomReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const serverWait, visit = 30 * time.Second, 6 * time.Second
 		r := newTestRelay(t, Config{ServerWait: serverWait}, nil)
-		r.url, _ = roomURL("ws://127.0.0.1:65536", "") // the dial fails before it opens a socket
+		r.url, _ = roomURL("ws://127.0.0.1:65536", "")                                 // the dial fails before it opens a socket
 		for start := time.Now(); time.Since(start) < 3*serverWait; time.Sleep(visit) { // the room is at another agent
 			r.ctx, r.stop = context.WithCancelCause(t.Context())
 			time.AfterFunc(visit, func() { r.stop(nil) })

@@ -89,7 +89,9 @@ func isDropped(err error) bool {
 // isTurnedAway reports whether the server has refused or dropped a request that its client still wanted. That is a crash rather than a
 // hang, so the server's next process owes no response.
 func isTurnedAway(ctx context.Context, err error) bool {
-	return ctx.Err() == nil && (errors.Is(err, neterr.ConnRefused) || isDropped(err))
+	op, ok := errors.AsType[*net.OpError](err)
+	isWriteFailure := ok && op.Op == "write" && !op.Timeout()
+	return ctx.Err() == nil && (errors.Is(err, neterr.ConnRefused) || isDropped(err) || isWriteFailure)
 }
 
 func isTimeout(err error) bool {

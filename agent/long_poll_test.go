@@ -36,6 +36,9 @@ func TestLongPollOfSocketIORaisesNoSuspicion(t *testing.T) {
 func TestRequestToACrashedServerRaisesNoSuspicion(t *testing.T) {
 	for name, dial := range map[string]func(context.Context, string, string) (net.Conn, error){
 		"refused": func(context.Context, string, string) (net.Conn, error) { return nil, neterr.ConnRefused },
+		"broken pipe": func(context.Context, string, string) (net.Conn, error) {
+			return nil, &net.OpError{Op: "write", Err: io.ErrClosedPipe}
+		},
 		"dropped": func(context.Context, string, string) (net.Conn, error) {
 			near, far := net.Pipe()
 			go func() {
