@@ -5,6 +5,8 @@ package cluster
 import (
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -81,6 +83,28 @@ func TestFakeTimeSavedSeeds(t *testing.T) {
 			runSeed(t, spec, saved.seed, layouts[saved.layout])
 		})
 	}
+}
+
+// The only backend that is left has lost its store, so clients have to retry. The checks of their messages still apply.
+func TestFakeTimeClientsRetryWhenNoBackendCanLoadTheirRoom(t *testing.T) {
+	const reason = "the backend cannot use its store"
+	run := func(r *rig) {
+		r.affectAll()
+		r.record(event{Op: "overlap"})
+		repairs := []func(){r.failStore("b3"), r.killBackend("b1"), r.killBackend("b2")}
+		r.waitEffect("a client to be told to retry", func() bool { return query(r, func(k *checker) bool { return len(k.findings) > 0 }) })
+
+		for _, repair := range repairs {
+			repair()
+		}
+		r.waitBackendsHealthy()
+		for _, finding := range query(r, func(k *checker) []string { return slices.Clone(k.findings) }) {
+			if !strings.Contains(finding, `1011: "`+reason) {
+				r.t.Errorf("a disconnect has another reason: %s", finding)
+			}
+		}
+	}
+	runInFakeTime(t, faultScenario{name: "no backend can load", run: run, prepare: addTallies, mayGap: true, knownFinding: reason}, inOneRegion)
 }
 
 func runSeed(t *testing.T, spec faultScenario, seed uint64, where layout) {
