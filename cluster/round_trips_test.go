@@ -58,9 +58,11 @@ func (w *world) setLoss(loss float64) {
 func (w *world) placeRooms(at, owner *clustertest.Node, rooms int, pause time.Duration) []time.Duration {
 	took := make([]time.Duration, rooms)
 	var all sync.WaitGroup
+	random := rand.New(rand.NewPCG(1, uint64(time.Now().UnixNano()))) // in fake time, each call gets its own fixed seed
 	for i := range took {
+		room := wire.RoomID(random.Uint64())
 		all.Go(func() {
-			ctx, room, began := w.t.Context(), wire.RoomID(rand.Uint64()), time.Now()
+			ctx, began := w.t.Context(), time.Now()
 			row, err := at.Get().Place(ctx, placement.PlaceRequest{App: app, Room: room})
 			if err == nil {
 				err = owner.Get().Table().WaitIndex(ctx, row.Epoch.Index())
@@ -73,7 +75,7 @@ func (w *world) placeRooms(at, owner *clustertest.Node, rooms int, pause time.Du
 				w.t.Error(err)
 			}
 		})
-		time.Sleep(pause/2 + rand.N(pause))
+		time.Sleep(pause/2 + time.Duration(random.Int64N(int64(pause))))
 	}
 	all.Wait()
 	slices.Sort(took)

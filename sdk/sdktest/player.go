@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -226,7 +227,7 @@ func (p *Player) dial(ctx context.Context, network, addr string) (net.Conn, erro
 	if !chans.Wait(ctx, p.mayDial) {
 		return nil, ctx.Err()
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	conn, err := fakenet.Dialer(0).DialContext(ctx, network, addr)
 	p.journal.update(func() { p.conn = conn })
 	return conn, err
 }

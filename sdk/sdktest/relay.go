@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"net"
+
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 )
 
 // relay carries a backend's tunnel to the node, until it is cut. It then keeps its port, so that the backend cannot reach another
@@ -36,7 +38,7 @@ func startRelay(node string, regions *playerRegions, onPassed func()) (*relay, e
 
 func carry(ctx context.Context, backend net.Conn, addr string, regions *playerRegions, onPassed func()) {
 	defer backend.Close()
-	node, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	node, err := fakenet.Dialer(0).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return
 	}

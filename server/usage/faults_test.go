@@ -62,9 +62,9 @@ func TestNewNodeKnowsWhichMinutesWereTrimmed(t *testing.T) {
 
 func TestEventsAreTrimmedBeforeDailyUsers(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
-	n, users := nodes[0], newSample()
+	n, users, random := nodes[0], newSample(), rand.New(rand.NewPCG(1, 1))
 	for range sampleSize {
-		users.add(rand.Uint32())
+		users.add(random.Uint32())
 	}
 	for d := range 280 {
 		c.check(n.store.write([]record{{App: game, Kind: kindUsers, At: nanosOf(monday.AddDate(0, 0, d-280)), Data: users.encode(n.source)}}))

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
 	"github.com/trunkline-edge/trunkline/test/memnet"
 )
 
@@ -144,7 +145,7 @@ func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn
 		return h.dialInMemory(ctx, address)
 	}
 	err = h.runInNamespace(func() (err error) {
-		conn, err = (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
+		conn, err = fakenet.Dialer(dialTimeout).DialContext(ctx, network, address)
 		return err
 	})
 	return conn, err

@@ -3,6 +3,7 @@ package fakenet
 import (
 	"net"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -22,7 +23,7 @@ func RejectFakeTime(_, addr string, _ syscall.RawConn) error {
 		return nil
 	}
 
-	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Path == module {
+	if build, ok := debug.ReadBuildInfo(); ok && build.Main.Path == module && strings.HasSuffix(build.Path, ".test") {
 		panic("a test in fake time dialed the real address " + addr + ": use the in-memory network of test/memnet")
 	}
 	return nil
