@@ -210,9 +210,11 @@ type backend struct {
 	incarnation          [16]byte
 	id                   wire.BackendID
 	gen                  wire.Gen
+	attempt              wire.Gen       // number of the latest registration
 	node                 wire.LeaseID   // lease of the owner node
 	unknownRegistrations wire.Gen       // registrations with an unknown outcome since the last success
 	possibleLeases       []wire.LeaseID // the leases to which those registrations may have attached the backend
+	maybeRecreated       bool           // whether an abandoned registration may commit after the backend has ended, and add it again
 	maybeRemoved         bool           // whether a removal with an unknown outcome may have been applied
 	turn                 int
 }
@@ -236,6 +238,7 @@ func (a *actor) updateBackend() {
 	}
 }
 
+// register numbers its attempts, as the SDKs do. Otherwise an abandoned registration could commit after a later one.
 func (a *actor) register() {
 	b := &a.backend
 	n, release := a.pickNode()
@@ -245,8 +248,9 @@ func (a *actor) register() {
 	defer release()
 	ctx, cancel := timeoutContext(requestTimeout)
 	defer cancel()
+	b.attempt++
 	at, err := n.Register(ctx, placement.RegisterRequest{
-		App: app, BackendName: b.backendName, Native: true, Incarnation: b.incarnation, Region: "eu",
+		App: app, BackendName: b.backendName, Native: true, Incarnation: b.incarnation, Attempt: b.attempt, Region: "eu",
 	})
 	var held *placement.HeldError
 	switch {
@@ -255,22 +259,20 @@ func (a *actor) register() {
 	case outcomeOf(err) == unknown:
 		b.unknownRegistrations++
 		b.possibleLeases = append(b.possibleLeases, n.LeaseID())
+		b.maybeRecreated = true
+	case outcomeOf(err) == stale:
+		a.history.fail("registration %d of %s was applied twice: %v", b.attempt, b.backendName, err)
 	case err != nil:
-	case !at.Reattached && at.Gen != 1:
-		a.history.fail("new backend %d has generation %d", at.Backend, at.Gen)
-	case at.Reattached && b.id != 0 && at.Backend == b.id && (at.Gen <= b.gen || at.Gen > b.gen+1+b.unknownRegistrations):
-		a.history.fail("backend %d had generation %d and %d unknown registrations, but now has generation %d",
-			b.id, b.gen, b.unknownRegistrations, at.Gen)
-	case at.Reattached && b.id == 0 && at.Gen > 1+b.unknownRegistrations:
-		a.history.fail("backend %d had one known and %d unknown registrations, but has generation %d",
-			at.Backend, b.unknownRegistrations, at.Gen)
-	case at.Reattached && b.id != 0 && at.Backend != b.id && b.unknownRegistrations == 0:
+	case at.Gen != b.attempt:
+		a.history.fail("registration %d of backend %d received generation %d", b.attempt, at.Backend, at.Gen)
+	case at.Reattached && at.Backend != b.id && !b.maybeRecreated:
 		a.history.fail("backend %d received the existing ID %d", b.id, at.Backend)
 	case !at.Reattached && b.id != 0 && !b.maybeRemoved && !anyLeaseEnded(n, append(b.possibleLeases, b.node)):
 		a.history.fail("backend %d of open node lease %d received the new ID %d", b.id, b.node, at.Backend)
 	}
 	if err == nil {
-		*b = backend{backendName: b.backendName, incarnation: b.incarnation, id: at.Backend, gen: at.Gen, node: n.LeaseID(), turn: b.turn}
+		b.id, b.gen, b.node = at.Backend, at.Gen, n.LeaseID()
+		b.unknownRegistrations, b.possibleLeases, b.maybeRemoved = 0, nil, false
 		a.registrations.Add(1)
 	}
 }
