@@ -119,7 +119,11 @@ func TestClientThatNeverReadsIsCut(t *testing.T) {
 			harness.Check(t, ws.Send([]byte("flood 250 32768")))
 		}
 		const slow, memory = `trunkline_client_closed_total{reason="slow"}`, `trunkline_client_closed_total{reason="memory"}`
-		harness.WaitFor(t, "the clients to be disconnected", func() bool { return c.Metric(slow)+c.Metric(memory) == clients })
+		harness.WaitFor(t, "the clients to be disconnected", func() bool {
+			// The last client may fit in the budget and stay for 10 s. Frequent scrapes would fill the node's heap with garbage meanwhile.
+			time.Sleep(time.Second)
+			return c.Metric(slow)+c.Metric(memory) == clients
+		})
 		checkMemory()
 		w.checkUnaffected(t)
 	})
