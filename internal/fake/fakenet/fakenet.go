@@ -1,5 +1,6 @@
 // Package fakenet lets a test run a whole node and its backends on a network in memory, and therefore in fake time. The network passes
-// through the context of server.Serve or Backend.Run, so that no API shows it. The package has no goroutines.
+// through the context of server.Serve or Backend.Run, so that no API shows it. The package also keeps a test in fake time from
+// dialing a real socket. It has no goroutines.
 package fakenet
 
 import (
