@@ -155,7 +155,7 @@ func inspectSnapshot(path string) (snapshotOutput, error) {
 	}, nil
 }
 
-const restartHint = "Next: start this node without --join, then the others with --join. They will copy its table."
+const restartHint = "Next: start this node without --join or --bootstrap-expect, then the others with --join. They will copy its table."
 
 type dataDirFlag struct {
 	DataDir string `help:"Data directory of the stopped node." placeholder:"DIR" required:""`
