@@ -22,8 +22,10 @@ long-deployments: host-release $(JS_TOOLS) ## take a deployed match through rele
 	  -run 'TestDeployedMatch|TestDeployedGame|TestDeployStops|TestDeployAdopts|TestDeployUses'
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
-terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) $(AWS) $(GOOGLE) $(AZURE) ## check formatting, validate and run `tofu test` in deploy/terraform (needs micromamba)
-	@$(LOGGED) $(TERRAFORM) go test -tags nightly -count=1 -v -run TestModules ./test/terraform
+# These tests deploy nothing, and must stay out of the deployments' namespace, whose loopback interface starts down.
+MODULE_TESTS := TestModules|TestInitStartsNoNode
+terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) $(AWS) $(GOOGLE) $(AZURE) ## check formatting, validate and run `tofu test` in deploy/terraform (needs micromamba, dig and jq)
+	@$(LOGGED) $(TERRAFORM) go test -tags nightly -count=1 -v -run '$(MODULE_TESTS)' ./test/terraform
 
 terraform-test: terraform-modules terraform-openstack terraform-aws ## also deploy to a fake OpenStack and a fake AWS (needs root, Debian, systemd, bird2, nftables, curl and jq)
 
@@ -35,7 +37,7 @@ terraform-package: host-release
 	@for tool in apt-get systemctl bird nft curl jq ip; do command -v $$tool >/dev/null || { echo "$$tool is missing: install it"; exit 1; }; done
 
 terraform-openstack: $(TOFU) $(OPENSTACK) terraform-package
-	@$(DEPLOY) -skip 'TestModules|TestAWS'
+	@$(DEPLOY) -skip '$(MODULE_TESTS)|TestAWS'
 
 terraform-aws: $(TOFU) $(AWS) $(MOTO) $(OLD_PACKAGE) terraform-package
 	@$(DEPLOY) -run TestAWS
