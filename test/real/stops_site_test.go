@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -101,7 +102,12 @@ func (s *slowSite) server(name string) http.HandlerFunc {
 }
 
 func (s *slowSite) attach(name string, finishWithin time.Duration) (p *harness.Process) {
-	t, server := s.t, httptest.NewServer(s.server(name))
+	t := s.t
+	// On a shared address, another test could take over the port of a server that has stopped listening.
+	listener, err := net.Listen("tcp", harness.NewIP()+":0")
+	harness.Check(t, err)
+	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: s.server(name)}}
+	server.Start()
 	t.Cleanup(server.Close)
 	s.servers = append(s.servers, server)
 	switch s.kind {
