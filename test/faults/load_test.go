@@ -267,7 +267,7 @@ func (a *actor) register() {
 		a.history.fail("registration %d of backend %d received generation %d", b.attempt, at.Backend, at.Gen)
 	case at.Reattached && at.Backend != b.id && !b.maybeRecreated:
 		a.history.fail("backend %d received the existing ID %d", b.id, at.Backend)
-	case !at.Reattached && b.id != 0 && !b.maybeRemoved && !anyLeaseEnded(n, append(b.possibleLeases, b.node)):
+	case at.Backend != b.id && b.id != 0 && !b.maybeRemoved && !anyLeaseEnded(n, append(b.possibleLeases, b.node)):
 		a.history.fail("backend %d of open node lease %d received the new ID %d", b.id, b.node, at.Backend)
 	}
 	if err == nil {
