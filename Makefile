@@ -1,5 +1,5 @@
 # The targets for daily work, which `make help` lists. The others stand in the folder make, by subject, and `make help-all`
-# lists them too. CI runs `make test test-all`.
+# lists them too. CI runs `make test test-ci`.
 
 SHELL       := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -69,8 +69,11 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/no
 test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 	@$(STAGES) build '-j2 unit js cover'
 
-test-all: test ## also run lint, govulncheck, the site's build, the race detector, browsers, faults, compatibility and real software (needs root)
-	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(ALL_STAGES)
+test-ci: test ## also run lint, govulncheck, the site's build, the race detector, faults in fake time and compatibility (needs root)
+	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(CI_STAGES)
+
+test-all: test ## run test-ci, and the suites with browsers, clusters of processes, deployments and real software (needs root)
+	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(CI_STAGES) $(SUITE_STAGES)
 
 test-nightly: ## run today's share of the release's long tests, with fixed seeds; its budget is two hours (needs root)
 	@$(NIGHTLY_SETTINGS) $(STAGES) '$(or $(STEPS),$(NIGHTLY_STEPS))'

@@ -1,13 +1,14 @@
-# The steps of `make test-all`. Each can run alone.
+# The steps of `make test-ci` and `make test-all`. Each can run alone.
 
-# Everything is installed and compiled first. The heavy steps then run one after the other, and the checks take the processor time
-# that they leave. Real-time suites run only beside each other, the longest first. The crowded ones start so many processes
-# that they run alone. The gate comes last, because it reads all logs.
-HEAVY_STEPS     := race plain volume packages faults fake-time released quick-start
-REAL_TIME_STEPS := browser cluster node real deployments js-node transports compat-clustered world examples postgres s3 runtimes
+# CI runs the steps that compute rather than wait. The heavy ones run one after the other, and the checks take the CPU time that they leave.
+HEAVY_STEPS := race plain volume faults fake-time released
+CI_STAGES   := 'downloads | build compile-race tools' '$(HEAVY_STEPS) | nice lint site-check vulncheck' '-j2 js-node runtimes'
+
+# `make test-all` adds the suites that start real processes. They run once everything is compiled, the longest first, and the crowded
+# ones run alone. The gate comes last, because it reads all logs.
+REAL_TIME_STEPS := browser cluster node real deployments transports compat-clustered world examples postgres s3
 CROWDED_STEPS   := cluster real
-ALL_STAGES      := 'downloads | build build-race compile-race tools host-release' \
-  '$(HEAVY_STEPS) | nice lint site-check | nice compile-suites vulncheck' \
+SUITE_STAGES    := 'suite-downloads | build-race host-release' 'packages quick-start | nice compile-suites' \
   '$(CROWDED_STEPS)' '-j2 $(filter-out $(CROWDED_STEPS),$(REAL_TIME_STEPS))' gate
 
 # At the lowest priority, a check may have to wait for all heavy steps.
@@ -16,7 +17,9 @@ CHECK_TEST := $(GO_TEST) -timeout 1h
 steps: ## run some steps, and end with their failures: make steps STEPS='node cluster'
 	@$(STAGES) $(if $(SECOND_TRY),-second-try) '$(STEPS)'
 
-downloads: npm csharp $(JS_TOOLS) $(SITE_TOOLS) test/packages/node_modules/.package-lock.json $(NOTEBOOKS) $(MINIO) $(RUNTIMES)
+downloads: csharp $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/node_modules/.package-lock.json $(RUNTIMES)
+
+suite-downloads: npm test/packages/node_modules/.package-lock.json $(NOTEBOOKS) $(MINIO)
 
 # This fills Go's cache, so that the real-time suites only link. They also build the last release, and its roles in test/cluster.
 LAST_RELEASE = $(shell sed -nE '/^Commit `/{s/^Commit `([0-9a-f]+).*/\1/p;q;}' CHANGELOG.md)

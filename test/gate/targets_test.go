@@ -94,7 +94,7 @@ func TestPropertyTestsHaveAFixedSeed(t *testing.T) {
 func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
 	testenv.NeedTools(t, "make")
 	// ci.yml runs `make test` and the gate outside of its matrix, and each job prepares only what it needs.
-	others := append(stepsOf(t, "test"), "gate", "downloads", "build-race", "compile-race", "tools", "host-release", "compile-suites")
+	others := append(stepsOf(t, "test"), "gate", "downloads", "suite-downloads", "build-race", "compile-race", "tools", "host-release", "compile-suites")
 	for workflow, want := range map[string][]string{
 		"ci.yml":      slices.DeleteFunc(stepsOf(t, "test-all"), func(step string) bool { return slices.Contains(others, step) }),
 		"nightly.yml": stepsOf(t, "test-nightly"),
@@ -112,9 +112,9 @@ func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
 	}
 }
 
-func TestOnlyTestAllGivesASecondTry(t *testing.T) {
+func TestOnlyCIGivesASecondTry(t *testing.T) {
 	testenv.NeedTools(t, "make")
-	for target, want := range map[string]int{"test": 0, "test-all": 1, "test-nightly": 0, "test-release": 0, "test-search": 0} {
+	for target, want := range map[string]int{"test": 0, "test-ci": 1, "test-all": 1, "test-nightly": 0, "test-release": 0, "test-search": 0} {
 		if got := strings.Count(dryRun(t, target, "SECOND_TRY=1"), "-second-try"); got != want {
 			t.Errorf("`make %s` has %d runs with a second try, want %d", target, got, want)
 		}
@@ -165,7 +165,7 @@ func stepsOf(t *testing.T, target string) (steps []string) {
 	return steps
 }
 
-// longSteps returns the steps that a release has in addition to those of CI.
+// longSteps returns the steps that a release has in addition to those of test-all.
 func longSteps(t *testing.T) []string {
 	return stepsOf(t, "test-release")[len(stepsOf(t, "test-all")):]
 }
