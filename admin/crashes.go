@@ -17,6 +17,8 @@ type RoomCrash struct {
 	Time   time.Time `json:"time"` // of the last crash
 	// RetryAt is when a refusal ends by itself. It is zero if nothing is refused.
 	RetryAt time.Time `json:"retryAt,omitzero"`
+	// Function is set if the backend has reported which function blocked it, such as "match.move".
+	Function string `json:"function,omitempty"`
 }
 
 // RoomSuspect describes a room's handler that was running when a backend crashed, and has not finished since. The handler may be innocent.

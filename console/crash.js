@@ -16,9 +16,11 @@ const ACTIONS = {
   lifted: "The room reaches its backends again.",
 };
 
-/** @param {{ handler: string, action: string, time: string, retryAt?: string }} crash */
-export function crashNotice({ handler, action, time, retryAt }) {
-  return h("p.bad", `The handler "${handler}" of this room crashed or blocked a backend at `, timestamp(time), `. ${ACTIONS[action] ?? ""}`,
+/** @param {{ handler: string, action: string, time: string, retryAt?: string, function?: string }} crash */
+export function crashNotice({ handler, action, time, retryAt, function: name }) {
+  const cause = name ? `The function "${name}" of this room blocked` : `The handler "${handler}" of this room crashed or blocked`;
+  const result = handler === "work" && action === "message_dropped" ? "That background work has failed, and does not run again." : ACTIONS[action];
+  return h("p.bad", `${cause} a backend at `, timestamp(time), `. ${result ?? ""}`,
     retryAt && [" The next try is at ", timestamp(retryAt), ", or after a deploy or 'trunkline rooms retry'."]);
 }
 

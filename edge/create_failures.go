@@ -27,6 +27,8 @@ var (
 	// errEnded and errSilent mean that a backend may have received a create, but its tunnel has ended or it has not answered in time.
 	errEnded  = fmt.Errorf("%w any more", errNoTunnel)
 	errSilent = api.RefusedError{Code: wire.CodeTryLater, Reason: "The app's backend has not answered in time. Try again later, or see the backend's log."}
+	// errBlocking ends a create, whose handler would block the next backend too.
+	errBlocking = api.RefusedError{Code: wire.CodeTryLater, Reason: "Creating the room has blocked the app's backend. See the backend's log."}
 )
 
 func errorOfReply(reply owner.CreateReply) error {
@@ -41,6 +43,8 @@ func errorOfReply(reply owner.CreateReply) error {
 		return nil
 	case wire.CodeNoBackend:
 		return errNoTunnel
+	case owner.CodeBlocking:
+		return errBlocking
 	case owner.CodeTunnelEnded:
 		return errEnded
 	case wire.CodeTooBig:
@@ -72,6 +76,9 @@ func (f *createFailures) beginRound() {
 // error that ends this round of tries: after triesPerRound tries, maxUnanswered unanswered ones, too many refusals of agents, or if the
 // same backend is chosen again and has no tunnel. After errNoTunnel the caller begins another round, and any other error ends the create.
 func (f *createFailures) add(backend wire.BackendID, err error) error {
+	if errors.Is(err, errBlocking) {
+		return err
+	}
 	if !errors.Is(err, errNoTunnel) {
 		f.noteAnswer(err)
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge"
@@ -17,7 +18,7 @@ const maxCrashingRooms = 10
 // each app, it takes only the maxCrashingRooms most recent rooms, and skips the crash records that have been lifted.
 func collectCrashingRooms(emit admin.Emit, router *edge.Router) {
 	for app, records := range router.CrashingRooms() {
-		records = slices.DeleteFunc(records, func(r crashes.Record) bool { return r.Lifted })
+		records = slices.DeleteFunc(records, func(r crashes.Record) bool { return r.Lifted || r.IsOldTimeout(time.Now()) })
 		slices.SortFunc(records, func(a, b crashes.Record) int { return cmp.Compare(b.At, a.At) })
 		for _, r := range records[:min(len(records), maxCrashingRooms)] {
 			labels := []string{"app", app.String(), "room", r.Room.String(), "handler", r.Fatal[0].Handler.String()}

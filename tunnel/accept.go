@@ -13,7 +13,7 @@ import (
 
 // Accept reads a backend's registration from nc, within Config.RegisterTimeout, and returns it with the node's end of the tunnel. It
 // detects the protocol, legacy or native, from the first byte. On failure it closes nc and returns an *[Error], or the error of
-// Config.Validate.
+// Config.Validate. For a watchdog connection, it returns only Registration.Watchdog and no tunnel.
 //
 // The caller is responsible for TLS. Accept wraps nc in a *pipe.Conn, unless nc is already backed by one.
 func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel, error) {
@@ -49,7 +49,9 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	}
 
 	_ = nc.SetReadDeadline(time.Time{})
-	cfg.Counters.ofKind(reg.Kind).Accepted.Add(1)
+	if reg.Watchdog == nil {
+		cfg.Counters.ofKind(reg.Kind).Accepted.Add(1)
+	}
 	return reg, t, nil
 }
 

@@ -92,6 +92,10 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 
+	if watchdog := acceptWatchdog(c, r); watchdog != nil {
+		return &Registration{Watchdog: watchdog}, nil, nil
+	}
+
 	ours := nodeHello()
 	if cfg.Traces {
 		ours.Features |= wire.FeatureTrace | wire.FeatureActivity

@@ -66,6 +66,8 @@ type Registration struct {
 	MaxMessage int
 	// SavesRooms makes Attach offer wire.FeatureSave. The node learns of that offer from the function [SavesRooms], not from this field.
 	SavesRooms bool
+	// Watchdog is set if the connection is not a tunnel but a watchdog connection. The other fields are then unset.
+	Watchdog *WatchdogConn
 	// IsProxy makes Attach offer wire.FeatureProxy.
 	IsProxy bool
 	// ExistingApp means that the backend offers wire.FeatureExistingApp, and so asks the node not to create its app.

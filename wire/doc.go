@@ -249,6 +249,15 @@
 // If TraceAlarmFailed names the stored alarm of a room that B is about to load, B counts its crashes as failed runs.
 // TraceSkip precedes the Open of a session. B treats its message as handled without calling the handler, and tells the sender.
 //
+// When a room's code blocks B's process, B may send TraceBlockingCall and TraceBlocking. O then keeps the silent tunnel until B's deadline.
+// B's next Heartbeat withdraws the report. If the tunnel ends first, the call is fatal. A TraceSkip with the code HandlerWork precedes
+// the room's next load, and tells B not to run the background work in index.
+//
+// A blocked process cannot always write to a TLS connection that is in use, so B may send those two frames on an idle watchdog connection.
+// B sends TraceWatchdog with a random key on the tunnel, and O echoes it. B then dials O again, and sends a hello and the same frame. O
+// answers with a hello, and sends a Heartbeat now and then, which needs no reply. It closes the connection if no tunnel has the key, and
+// when that tunnel ends.
+//
 // With or without a trace, B sends TraceFailed before the RoomRelease or RoomRefuse of a room that it gives up because a handler has
 // failed. The frame names only the Handler, because the error's text may hold game data. After a failed load, user may name the
 // application's own function.

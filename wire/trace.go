@@ -35,6 +35,12 @@ const (
 	TraceStartedElsewhere // O passes TraceStarted on to each of those backends, with the same index
 
 	TraceFailing // the function named in user keeps failing, last index milliseconds ago; an empty name means that the room has recovered
+
+	// With the next kinds, a backend's watchdog reports code that blocks the whole process.
+
+	TraceBlockingCall // like TraceStart, for the call that the next TraceBlocking is about
+	TraceBlocking     // the function named in user blocks the backend, which exits in index milliseconds unless the function returns
+	TraceWatchdog     // client is the key of the backend's watchdog connection
 )
 
 // TraceHasBlocked is the code with which a TraceOn frame tells a backend that the room to be traced has blocked another backend.
@@ -62,6 +68,7 @@ const (
 	HandlerPost // client is that of the request's Open, and index the post's counter
 	HandlerPostFailed
 	HandlerDryRun // appears only in the answer to CheckDryRun
+	HandlerWork   // background work, which index identifies; appears only in TraceBlockingCall and TraceSkip
 )
 
 // handlerRow has a handler's name, and whether a loaded room runs that handler by itself, without a client's input.
@@ -90,6 +97,7 @@ var handlerTable = [...]handlerRow{
 	HandlerPost:       {name: "post"},
 	HandlerPostFailed: {name: "postFailed"},
 	HandlerDryRun:     {name: "dryRun"},
+	HandlerWork:       {name: "work"},
 }
 
 // HandlerNamed returns the handler with a name that [Handler.String] gives, such as "join". It returns 0 for an unknown name.

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 type roomRetryCommand struct {
@@ -34,7 +35,14 @@ var crashActions = map[string]string{
 }
 
 func describeCrash(crash admin.RoomCrash) string {
-	text := fmt.Sprintf("Its handler %q crashed or blocked a backend at %s. %s", crash.Handler, formatTime(crash.Time), crashActions[crash.Action])
+	cause, action := fmt.Sprintf("Its handler %q crashed or blocked", crash.Handler), crashActions[crash.Action]
+	if crash.Function != "" {
+		cause = fmt.Sprintf("Its function %q blocked", crash.Function)
+	}
+	if crash.Handler == wire.HandlerWork.String() && crash.Action == "message_dropped" {
+		action = "That background work has failed, and does not run again."
+	}
+	text := fmt.Sprintf("%s a backend at %s. %s", cause, formatTime(crash.Time), action)
 	if !crash.RetryAt.IsZero() {
 		text += fmt.Sprintf(" The next try is at %s, or after a deploy or 'trunkline rooms retry'.", formatTime(crash.RetryAt))
 	}

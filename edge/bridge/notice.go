@@ -63,6 +63,12 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 		}
 		return
 	}
+	if len(notice) > 0 && notice[0] == noticeCulprit {
+		if report, ok := crashes.DecodeCulprit(notice[1:]); ok {
+			b.rooms.Crashes.Add(report, time.Now())
+		}
+		return
+	}
 
 	b.OnNotice(from, notice)
 	b.peersChanged.Broadcast()
@@ -132,10 +138,17 @@ func decodeInFlight(b []byte) (app wire.AppID, backend wire.BackendID, report []
 // noticeCrash is the kind of a notice that carries a part of a crashes.Report. It needs placement.CrashesLevel.
 const noticeCrash byte = 5
 
+// noticeCulprit is the kind of a notice that carries a report's crashes.Culprit. A node of version 0.7.0 discards it.
+const noticeCulprit byte = 7
+
 // AnnounceCrash sends all peers a report about rooms that may have crashed a backend, in as many notices as needed.
 func (b *Bridge) AnnounceCrash(report crashes.Report) {
 	peers := b.peers()
-	for _, notice := range report.Encode([]byte{noticeCrash}, link.MaxNotice) {
+	notices := report.Encode([]byte{noticeCrash}, link.MaxNotice)
+	if report.Culprit.Function != "" {
+		notices = append(notices, report.AppendCulprit([]byte{noticeCulprit}))
+	}
+	for _, notice := range notices {
 		for _, peer := range peers {
 			b.Notify(peer, report.Backend, notice)
 		}

@@ -119,6 +119,9 @@ func (x *byTrace) startTrace(c crashes.Case, epoch wire.Epoch, isTry bool) {
 	}
 	x.send(on)
 
+	for _, id := range c.Dropped(crashes.Work(0).Source) {
+		x.send(tunnel.Trace{Kind: wire.TraceSkip, Room: c.Room, Epoch: epoch, Code: uint16(wire.HandlerWork), Index: id})
+	}
 	if at := c.FailedAlarm(); at != 0 {
 		x.send(tunnel.Trace{Kind: wire.TraceAlarmFailed, Room: c.Room, Epoch: epoch, Index: at, Code: uint16(c.AlarmCrashes)})
 	}
@@ -140,6 +143,8 @@ func (x *byTrace) callIn(f tunnel.Trace) crashes.Call {
 		return joinCall(f.Room, f.User)
 	case c.Handler == wire.HandlerAlarm:
 		c.Index = f.Index
+	case c.Handler == wire.HandlerWork:
+		return crashes.Work(f.Index)
 	case c.IsMessage() && f.Index != 0:
 		c.Index = f.Index
 		c.Source = room.SenderOf(&tunnel.Session{Room: f.Room, Client: f.Client, User: f.User})
@@ -218,12 +223,17 @@ func (x *byTrace) sweep() {
 	x.trace.Sweep(func(id wire.RoomID) bool { return x.conn.row(id).Backend != x.conn.Backend })
 }
 
-// report tells all nodes that the tunnel has ended and, unless the end was orderly, which rooms may have caused it.
-func (x *byTrace) report(orderly bool) {
+// report tells all nodes that the tunnel has ended and, unless the end was orderly, which rooms may have caused it. If the backend has
+// reported a blocking call, that call alone is to blame.
+func (x *byTrace) report(orderly bool, blocking *blockingReport) {
 	c := x.conn
 	header := crashes.Header{App: c.process.App, Backend: c.Backend, Gen: c.Gen, Version: crashes.VersionHash(c.Version), Orderly: orderly}
 	report := crashes.Report{Header: header}
-	if !orderly {
+	switch {
+	case orderly:
+	case blocking != nil:
+		report.AddTimeout(blocking.Timeout, x.lookup(blocking.Room).Record, x.endNow())
+	default:
 		report.Records = x.judgeCrash()
 	}
 	x.reports.publish(report)
@@ -232,12 +242,7 @@ func (x *byTrace) report(orderly bool) {
 // judgeCrash returns the crash records of the rooms whose handler calls may have caused the tunnel's end. A backend that was silent for
 // more than maxRenewalGap before that end counts as blocked since its last frame.
 func (x *byTrace) judgeCrash() []crashes.Record {
-	c := x.conn
-	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: c.Backend, OnlySuspects: c.env.Config.NameCrashesOnly}
-	for _, b := range c.env.Table.Candidates(c.process.App, nil) {
-		end.Newest = max(end.Newest, b.ID)
-	}
-
+	end := x.endNow()
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if end.At.Sub(x.heardAt) > maxRenewalGap {
@@ -245,6 +250,15 @@ func (x *byTrace) judgeCrash() []crashes.Record {
 		end.Blocked = true
 	}
 	return x.trace.Crash(end, x.lookup)
+}
+
+func (x *byTrace) endNow() crashes.End {
+	c := x.conn
+	end := crashes.End{At: time.Now(), UpSince: x.upSince, Newest: c.Backend, OnlySuspects: c.env.Config.NameCrashesOnly}
+	for _, b := range c.env.Table.Candidates(c.process.App, nil) {
+		end.Newest = max(end.Newest, b.ID)
+	}
+	return end
 }
 
 // callOf returns the identity of the handler call that opening a session causes: the user's join, or a request, which is identified by its

@@ -72,6 +72,9 @@ func (o *Owner) ReportedRooms() map[room.Key]bool {
 		keys[key] = true
 	}
 	for _, b := range o.all() {
+		if report := b.blockingReport(); report != nil {
+			keys[room.Key{App: b.App, ID: report.Room}] = true
+		}
 		for id, stall := range o.Stalls(b.id) {
 			if stall.Reason == wire.WaitSlowHandler {
 				keys[room.Key{App: b.App, ID: id}] = true

@@ -121,6 +121,8 @@ func (r *registrar) startConn(nc net.Conn, secure securing) {
 		reg, conn, refusal := r.readRegistration(ctx, nc, secure)
 		kept := r.unregistered.Remove(nc)
 		switch {
+		case refusal == "" && reg.Watchdog != nil:
+			r.serveWatchdog(ctx, reg.Watchdog)
 		case kept && refusal == "":
 			r.ServeTunnel(ctx, reg, conn, nc.RemoteAddr())
 		case kept && refusal != tunnel.ReasonProbeOnly:
@@ -181,6 +183,10 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 	reg, conn, err := tunnel.Accept(ctx, secured, cfg)
 	if err != nil {
 		return nil, nil, tunnel.ReasonOf(err)
+	}
+
+	if reg.Watchdog != nil {
+		return reg, nil, ""
 	}
 
 	_, isTLS := secured.(*tls.Conn)

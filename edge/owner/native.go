@@ -73,7 +73,7 @@ func (n nativeTunnel) Ended(string) bool {
 		return false
 	}
 
-	t.env.CallWithRecover(func() { t.byTrace.report(orderly) })
+	t.env.CallWithRecover(func() { t.byTrace.report(orderly, t.blocking.get()) })
 	if !orderly {
 		t.env.CallWithRecover(func() { t.byAcks.report(t.byTrace.isOn(), t.inFlight) })
 	}

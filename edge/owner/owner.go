@@ -219,6 +219,7 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	t.starts.isProven.Store(len(reg.KeptRooms) > 0)
 
 	t.releaser = releaser{conn: c, rooms: o.rooms, rows: &o.rowKeeper, reminders: &t.reminders, failures: &t.failures}
+	t.blocking.tunnel = t
 	t.byAcks = byAcks{conn: c, deps: &o.Deps, log: &o.rooms.InFlight, isolator: room.NewIsolator()}
 	t.byTrace = byTrace{conn: c, reports: &o.crashReports, sessionOn: t.sessionOn}
 	// A backend that brings rooms was already up before this tunnel, so its attachment starts no new probation for suspect calls.

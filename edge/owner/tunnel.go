@@ -30,6 +30,7 @@ type Tunnel struct {
 	stalls   stallReports      // has the stalled rooms
 	activity activityQuestions // asks for the ticks and errors of rooms
 	checks   *checkRelay       // passes on the checks of a rollout
+	blocking blockingReports   // knows which call blocks the backend's process
 	byTrace  byTrace           // finds a room that crashes its backends
 	byAcks   byAcks            // finds a message that crashes backends which cannot be traced
 
@@ -265,6 +266,7 @@ func (t *Tunnel) Load(load tunnel.Load) {
 	}
 	t.logHealth(load.Permille)
 	t.byTrace.heard()
+	t.blocking.clear()
 	t.env.Placer.Report(t.Backend, load.Permille, load.Sessions)
 }
 
@@ -357,6 +359,10 @@ func (t *Tunnel) Traced(f tunnel.Trace) {
 		t.byTrace.ended(f.Room)
 	case wire.TraceAsk:
 		t.byTrace.answerAsk(f)
+	case wire.TraceWatchdog:
+		t.blocking.expectWatchdog(f)
+	default:
+		t.blocking.receive(f)
 	}
 }
 
@@ -399,8 +405,8 @@ func (t *Tunnel) commitsRejected(id wire.RoomID, epoch wire.Epoch) {
 	t.owner.mover.commitsFailed(t, id, epoch)
 }
 
-// watchSilence installs the check that keeps the tunnel of a silent native backend open: while its app serves without a quorum, or, with
-// Config.WaitForDebugger, until a newer backend could take its rooms. It must precede Conn.Run.
+// watchSilence installs the check that keeps the tunnel of a silent native backend open: while its app serves without a quorum, while its
+// watchdog waits for a function, or, with Config.WaitForDebugger, until a newer backend could take its rooms. It must precede Conn.Run.
 func (t *Tunnel) watchSilence() {
 	if t.Conn.Kind() != tunnel.Native {
 		return
@@ -414,7 +420,7 @@ func (t *Tunnel) watchSilence() {
 	t.Conn.KeepIfSilent(func() bool {
 		canRegister := t.env.Lease.Held() && t.env.Gate.HearsLeader()
 		servesWithoutQuorum := !canRegister && t.env.Permit(t.backend.App).Exempt()
-		if servesWithoutQuorum {
+		if servesWithoutQuorum || t.blocking.keepsTunnel() {
 			return true
 		}
 

@@ -40,7 +40,7 @@ func (w *waitReporter) reasonOf(b *backend) wire.WaitReason {
 	switch t := b.tunnel.Load(); {
 	case !w.env.Permit(b.App).Held():
 		return wire.WaitNoQuorum
-	case t != nil && t.Conn.IsQuiet(), t == nil && b.silentSince.Load() != nil:
+	case t != nil && (t.Conn.IsQuiet() || t.blocking.get() != nil), t == nil && b.silentSince.Load() != nil:
 		return wire.WaitSilentBackend
 	case t == nil:
 		return wire.WaitNoBackend
@@ -60,17 +60,27 @@ func (w *waitReporter) Stalls(id wire.BackendID) map[wire.RoomID]room.Stall {
 }
 
 // Stall returns why a room is stalled, if its backend is attached to this node. A reason that applies to the whole backend takes
-// precedence, because the backend's last report may then be outdated.
+// precedence, because the backend's last report may then be outdated. The exception is the room that blocks the backend.
 func (w *waitReporter) Stall(key room.Key) room.Stall {
 	row := w.rooms.Row(key)
 	b := w.backends.find(row.Backend)
 	if b == nil || row.Node != w.env.Node {
 		return room.Stall{}
 	}
+	if report := b.blockingReport(); report != nil && report.Room == key.ID {
+		return room.Stall{Epoch: report.epoch, Reason: wire.WaitSlowHandler, Detail: report.Function}
+	}
 	if reason := wire.WaitReason(b.reportedWait.Load()); reason != wire.NotWaiting {
 		return room.Stall{Reason: reason}
 	}
 	return b.stall(key.ID, row.Epoch)
+}
+
+func (b *backend) blockingReport() *blockingReport {
+	if t := b.tunnel.Load(); t != nil {
+		return t.blocking.get()
+	}
+	return nil
 }
 
 func (b *backend) stall(id wire.RoomID, epoch wire.Epoch) room.Stall {

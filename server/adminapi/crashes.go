@@ -17,6 +17,7 @@ func describeCrashes(c crashes.Case) (crash *admin.RoomCrash, suspect *admin.Roo
 	now := time.Now()
 	if c.HasFatalCall() {
 		crash = &admin.RoomCrash{Handler: c.Fatal[0].Handler.String(), Action: string(c.Action(now)), Time: time.UnixMilli(c.At).UTC()}
+		crash.Function = c.Function
 		if c.IsRefusing(now) {
 			crash.RetryAt = c.RefusedUntil().UTC()
 		}

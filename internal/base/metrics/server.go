@@ -58,7 +58,7 @@ type Scaling struct {
 
 // CrashingRoom is 1 for a room that has crashed or blocked backends in the last 10 minutes. It has the labels "app", "room" and "handler".
 type CrashingRoom struct {
-	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, up to 10 for each app."`
+	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, or is still refused, up to 10 for each app."`
 }
 
 // BrokenRooms counts the failing and hung rooms on this node's backends. It has the label "app".

@@ -28,6 +28,8 @@ type Case struct {
 	CrashedAt time.Time
 	// TraceFor is how long a backend that loads the room must report its handler calls. It is 0 if the room needs no trace.
 	TraceFor time.Duration
+	// Function is the function that has blocked a backend in the newest fatal call, or empty.
+	Function string
 }
 
 // TryAt returns when the room's suspect call may run again: one probation after the last crash or after upSince, the start of the room's

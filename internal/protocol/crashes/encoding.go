@@ -3,6 +3,8 @@ package crashes
 import (
 	"encoding/binary"
 	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 var headerSize, recordSize = binary.Size(Header{}), binary.Size(Record{})
@@ -41,5 +43,21 @@ func Decode(part []byte) (r Report, ok bool) {
 			record.Unused = [2]byte{}
 		}
 	}
+	return r, true
+}
+
+// AppendCulprit appends the report's Header and Culprit to b: the room, and then the function's name.
+func (r Report) AppendCulprit(b []byte) []byte {
+	b, _ = binary.Append(b, binary.BigEndian, r.Header) // never fails for a fixed size
+	return append(binary.BigEndian.AppendUint64(b, uint64(r.Culprit.Room)), r.Culprit.Function...)
+}
+
+// DecodeCulprit reads the result of Report.AppendCulprit, as a further part of its report. It returns false if b is too short.
+func DecodeCulprit(b []byte) (r Report, ok bool) {
+	if len(b) < headerSize+8 {
+		return r, false
+	}
+	_, _ = binary.Decode(b, binary.BigEndian, &r.Header) // the size is checked
+	r.Culprit = Culprit{wire.RoomID(binary.BigEndian.Uint64(b[headerSize:])), wire.CleanFunctionName(string(b[headerSize+8:]))}
 	return r, true
 }

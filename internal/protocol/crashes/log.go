@@ -30,6 +30,7 @@ const (
 type Report struct {
 	Header
 	Records []Record
+	Culprit Culprit // set after a Timeout. It travels apart from the records, after them
 }
 
 // Header is the part of a Report that has a fixed size. It names the app, the backend, its tunnel and its version, and says whether the
@@ -79,7 +80,8 @@ type appLog struct {
 type entry struct {
 	Record
 	crashedAt time.Time // when the last crash of a backend that had the room was applied, or zero
-	expires   time.Time // TTL after the room's last report
+	expires   time.Time // TTL after the room's last report, or the end of a longer refusal
+	function  string    // the Culprit of Record.Fatal[0], if known
 }
 
 // Add queues a crash report, or a part of one, and cuts off its last records if they exceed the Log's limits. A first record with a fatal
@@ -161,7 +163,18 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 		if report.Backend != 0 {
 			updated.crashedAt = now
 		}
+		if record.HasTimedOut() && record.RefusedUntil().After(updated.expires) {
+			updated.expires = record.RefusedUntil()
+		}
+		if !isFatal {
+			updated.function = old.function
+		}
 		l.store(a, updated)
+	}
+
+	if e, known := a.records[report.Culprit.Room]; known && report.Culprit.Function != "" {
+		e.function = report.Culprit.Function
+		a.records[e.Room] = e
 	}
 }
 
@@ -211,7 +224,7 @@ func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	l.settle(a, now)
 
 	e, known := a.records[id]
-	c := Case{Record: e.Record, CrashedAt: e.crashedAt}
+	c := Case{Record: e.Record, CrashedAt: e.crashedAt, Function: e.function}
 	c.Room = id
 	if known || a.crashesInRow >= untracedCrashes && now.Sub(a.crashedAt) < TTL {
 		c.TraceFor = shortestTrace << min(max(a.crashesInRow-untracedCrashes-1, 0), maxTraceDoublings)

@@ -30,7 +30,7 @@ var start = time.Unix(1e9, 0)
 func quarantine() Report {
 	record := Record{Room: 7, Suspect: Call{Handler: wire.HandlerLoad}, Crashes: 2, Blocked: true}
 	record.markFatal(record.Suspect, End{At: start, Newest: 4})
-	return Report{Header{Backend: 3, Gen: 1, Version: VersionHash("v1")}, []Record{record}}
+	return Report{Header: Header{Backend: 3, Gen: 1, Version: VersionHash("v1")}, Records: []Record{record}}
 }
 
 // refuses asks for a backend that has started after the crash.
@@ -114,7 +114,7 @@ func TestFullLogKeepsCrashingRoomsAndOtherApps(t *testing.T) {
 		suspects[i] = Record{Room: wire.RoomID(100 + i), Crashes: 1}
 	}
 	for app := range byte(2 * maxRecords / maxAppRecords) {
-		l.Add(Report{Header{App: wire.AppID{app}, Backend: 1}, suspects}, start)
+		l.Add(Report{Header: Header{App: wire.AppID{app}, Backend: 1}, Records: suspects}, start)
 	}
 	late := quarantine()
 	l.Add(late, start)

@@ -8,6 +8,8 @@
 // (record.go) for each room involved. The owner node sends these to all nodes as a [Report] (encoding.go), and each node keeps them in
 // its [Log] (log.go). A room's next owner node looks up its [Case] (case.go), which says what must wait and what is refused.
 //
+// A backend that reports its own blocking call needs no search (timeout.go).
+//
 // The package has no goroutine, clock or I/O. The caller passes the time, and serializes the calls of a Trace.
 package crashes
 
@@ -28,9 +30,10 @@ type Call struct {
 	Index   uint64   // the number of a reliable message, or the time of an alarm
 }
 
-// IsMessage reports whether the call handles a client's message or a room's post. Their senders number them, so a backend can skip one.
+// IsMessage reports whether the call handles a client's message or a room's post, or is background work. Each has a number, so a backend
+// can skip one.
 func (c Call) IsMessage() bool {
-	return c.Handler == wire.HandlerMessage || c.Handler == wire.HandlerPost
+	return c.Handler == wire.HandlerMessage || c.Handler == wire.HandlerPost || c.Handler == wire.HandlerWork
 }
 
 // isRepeated reports whether the room's next backend gets the very same call: a create, a load, an alarm, a reliable message, a join or a
@@ -76,7 +79,7 @@ type Record struct {
 	Crashes  uint8  // the crashes in a row during the room's suspects; 0 without a suspect, and 1 after a finding
 	Rank     uint16 // from 0 for the suspect of a crash that had started last, evenly up to lastRank for the first
 	Blames   uint8  // crashes in a row that have pointed to a call of the room
-	Findings uint8  // how often in a row a call of the room was found to be fatal
+	Findings uint8  // how often in a row a call of the room was found to be fatal, or timedOut
 	Blocked  bool   // the backend fell silent at the start of Suspect
 	Uptime   uint16 // how long that backend had been up, in uptimeUnit; 0 if unknown
 	// RunTime is how long Suspect had been running at the crash, in runTimeUnit, or 0 if that was short. A node of version 0.5.0 mistakes
@@ -114,6 +117,9 @@ func (r *Record) suspects(c Call) bool { return r.HasSuspect() && c.repeats(r.Su
 // RefusedUntil returns until when the nodes refuse the room's fatal calls: firstRefusal after the last one was found, doubled for each
 // earlier finding up to a limit.
 func (r *Record) RefusedUntil() time.Time {
+	if r.HasTimedOut() {
+		return time.UnixMilli(r.At).Add(timeoutRefusal)
+	}
 	refusal := backoff.Doubled(firstRefusal, int(r.Findings)-1, maxRefusal)
 	return time.UnixMilli(r.At).Add(refusal)
 }
@@ -215,7 +221,7 @@ func (r *Record) markFatal(c Call, end End) {
 	r.At = end.At.UnixMilli()
 	r.Newest = end.Newest
 	r.Lifted = false
-	r.Findings = min(r.Findings, 254) + 1
+	r.Findings = min(r.Findings, timedOut-2) + 1
 	r.Crashes = 1
 	r.Rank = 0
 

@@ -103,7 +103,7 @@ func (m *model) runBackend(limit time.Duration, killed bool) (stopped bool) {
 	}
 	m.crashes++
 	end := End{At: m.now, UpSince: m.upSince, Newest: max(m.backend, m.running)}
-	report := Report{Header{Backend: m.backend, Gen: 1, Version: VersionHash(m.version())}, m.trace.Crash(end, m.lookup)}
+	report := Report{Header: Header{Backend: m.backend, Gen: 1, Version: VersionHash(m.version())}, Records: m.trace.Crash(end, m.lookup)}
 	for _, part := range report.Encode(nil, 1024) {
 		decoded, _ := Decode(part)
 		m.log.Add(decoded, m.now)

@@ -1,0 +1,153 @@
+package owner
+
+import (
+	"context"
+	"crypto/subtle"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// exitMargin is how long after its deadline a blocked backend may take to exit. Its clock runs slow on a busy machine.
+	exitMargin = 5 * time.Second
+	// blockedCreateWait is how long after a report a blocking create fails. That is about when a silent backend's tunnel would end.
+	blockedCreateWait = 1500 * time.Millisecond
+)
+
+// CodeBlocking is the result of a Create whose handler blocks its backend. No other backend must get that create.
+const CodeBlocking = wire.CodeSlow
+
+// A blockingReport says which call of a room blocks its backend's process.
+type blockingReport struct {
+	crashes.Timeout
+	epoch     wire.Epoch
+	keepUntil time.Time
+}
+
+// blockingReports has the latest report of one tunnel's watchdog. While it stands, the backend keeps its rooms although it is silent,
+// because a failover would hand the blocking call to the next backend. It is safe for concurrent use.
+type blockingReports struct {
+	tunnel *Tunnel // constant
+
+	mu      sync.Mutex
+	key     wire.ClientID   // of the watchdog connection, or zero
+	next    crashes.Timeout // from the last TraceBlockingCall
+	current *blockingReport // nil unless the backend is blocked
+}
+
+// receive handles a frame of the backend's watchdog, from the tunnel or the watchdog connection.
+func (b *blockingReports) receive(f tunnel.Trace) {
+	switch f.Kind {
+	case wire.TraceBlockingCall:
+		call := crashes.Timeout{Call: b.tunnel.byTrace.callIn(f)}
+		if call.Call.Handler == wire.HandlerMessage && f.Index != 0 {
+			call.Sender = joinCall(f.Room, f.User)
+		}
+		b.mu.Lock()
+		b.next = call
+		b.mu.Unlock()
+	case wire.TraceBlocking:
+		b.set(f)
+	}
+}
+
+func (b *blockingReports) set(f tunnel.Trace) {
+	t := b.tunnel
+	if !t.isAssigned(f.Room, f.Epoch) {
+		return
+	}
+
+	hold := t.env.Config.Hold
+	left := time.Duration(min(f.Index, uint64(hold.Milliseconds()))) * time.Millisecond
+	report := &blockingReport{epoch: f.Epoch, keepUntil: time.Now().Add(min(left+exitMargin, hold))}
+
+	b.mu.Lock()
+	report.Timeout, b.next = b.next, crashes.Timeout{}
+	report.Room, report.Function = f.Room, wire.CleanFunctionName(f.User)
+	if report.Call.Handler == 0 {
+		b.mu.Unlock()
+		return
+	}
+	b.current = report
+	b.mu.Unlock()
+
+	mayLog := t.env.MayLog("blocking", t.backend.Name)
+	if mayLog {
+		t.logger().Warn("a room's code is blocking its backend, so all of the backend's rooms wait", "room", f.Room.String(), "function", report.Function)
+	}
+	if report.Call.Handler == wire.HandlerCreate {
+		t.env.Go(func(ctx context.Context) {
+			if chans.Sleep(ctx, blockedCreateWait) && b.get() == report {
+				t.creates.Finish(f.Room, f.Epoch, CodeBlocking)
+			}
+		})
+	}
+}
+
+// get returns nil unless the backend is blocked.
+func (b *blockingReports) get() *blockingReport {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.current
+}
+
+// clear withdraws the report after a sign of life.
+func (b *blockingReports) clear() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.current = nil
+}
+
+// keepsTunnel reports whether the backend is blocked, and still has time to recover or exit.
+func (b *blockingReports) keepsTunnel() bool {
+	report := b.get()
+	return report != nil && time.Now().Before(report.keepUntil)
+}
+
+// expectWatchdog stores the key of the backend's watchdog connection, and tells the backend to open it.
+func (b *blockingReports) expectWatchdog(f tunnel.Trace) {
+	b.mu.Lock()
+	b.key = f.Client
+	b.mu.Unlock()
+	b.tunnel.Conn.SendTrace(f)
+	b.tunnel.Conn.Flush()
+}
+
+// admits reports whether a key is the one that the backend has announced. Each key admits one connection.
+func (b *blockingReports) admits(key wire.ClientID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if key == (wire.ClientID{}) || subtle.ConstantTimeCompare(key[:], b.key[:]) == 0 {
+		return false
+	}
+	b.key = wire.ClientID{}
+	return true
+}
+
+// serveWatchdog passes the reports from a watchdog connection to its tunnel, until either ends. An unknown key is not logged, because a
+// load balancer sends some of these connections to the wrong node.
+func (r *registrar) serveWatchdog(ctx context.Context, conn *tunnel.WatchdogConn) {
+	defer conn.Close()
+	defer r.env.Recover(func() {})
+	for _, t := range r.backends.Tunnels() {
+		if t.blocking.admits(conn.Key) {
+			t.blocking.serve(ctx, conn)
+			return
+		}
+	}
+}
+
+func (b *blockingReports) serve(ctx context.Context, conn *tunnel.WatchdogConn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	b.tunnel.env.Go(func(context.Context) {
+		chans.Wait(ctx, b.tunnel.ended)
+		cancel()
+	})
+	conn.Run(ctx, b.receive)
+}
