@@ -185,6 +185,20 @@ export class Room {
     return this.#state.failures.functions.track(name, action, isRefusal);
   }
 
+  /**
+   * Starts work that runs outside the room's handlers, and returns its result. If the work blocks the backend beyond `functionTimeout`, it
+   * is reported under `name`, and a retry with the same ID throws an error named "BlockingError" instead of running. Other code that
+   * blocks outside a handler gets its room quarantined.
+   * @template T
+   * @param {string} name as for `track`
+   * @param {string} id identifies the work within the room, on every backend
+   * @param {() => T} work
+   * @returns {T}
+   */
+  work(name, id, work) {
+    return this.#state.background.run(name, id, work);
+  }
+
   /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
   release() {
     this.#state.release();

@@ -11,7 +11,8 @@ import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
-import { FEATURE_GRACE, NODES, encodeRegistration } from "./tunnel/bodies.js";
+import { BlockingLimit } from "./room/blocking.js";
+import { FEATURE_GRACE, FEATURE_TRACE, NODES, encodeRegistration } from "./tunnel/bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { HOLD } from "./codec.js";
 import { parseAddress } from "./network/dial.js";
@@ -32,6 +33,7 @@ import { SecretSearch, trim } from "./secret.js";
 import { Seeker, allowManyListeners } from "./network/seeker.js";
 import { checkStore } from "./store/store.js";
 import { PROBE_MS, Tunnel } from "./tunnel/tunnel.js";
+import { WatchdogConnection } from "./tunnel/watchdog-connection.js";
 import { nextPause, nthPause } from "./pacing/backoff.js";
 
 export { CloseError, Room, Session };
@@ -98,6 +100,8 @@ export { issueToken } from "./token.js";
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
  * @property {boolean} [retryPosts] whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
  *   that handler learns of the failure at once
+ * @property {number} [functionTimeout] the milliseconds for which code may block the event loop, as an endless loop does. After that time,
+ *   but no sooner than after 5 seconds, the process ends, and the cluster keeps the cause from the next backend. There is no limit by default
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
  *   `%` is doubled in a message that an exception follows
  */
@@ -142,6 +146,7 @@ export { issueToken } from "./token.js";
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "stayAtNode", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login",
   "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "retryPosts", "log",
+  "functionTimeout",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
@@ -231,6 +236,7 @@ export class Backend {
   #attempts = 0;
   #warnedOfGrace = false;
   #onAttached = () => {};
+  #blockingLimit;
 
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
@@ -257,7 +263,10 @@ export class Backend {
       releaseAfter: checkStoreTime(options, "releaseAfter", 1),
       retryPosts: Boolean(options.retryPosts),
     }, options.store);
+    const timeout = checkFunctionTimeout(options), ended = new AbortController();
+    this.#blockingLimit = timeout === undefined ? undefined : new BlockingLimit(timeout, this.#router.log);
     const running = this.#run(targets, options.store).finally(() => {
+      ended.abort();
       this.#nodes.stop();
       this.#stop.abort();
     });
@@ -266,7 +275,8 @@ export class Backend {
       this.#onAttached = resolve;
       running.catch(reject);
     });
-    this.ready.catch(() => {}); // `closed` also reports the error
+    // The limit spares the program's startup. `closed` also reports the error.
+    this.ready.then(() => this.#blockingLimit?.start(ended.signal), () => {});
     /** Resolves after `close`. It rejects if the store is unusable at the start, or if a node rejects the backend permanently. */
     this.closed = running.finally(() => waitAtMost(FINISH_MS, this.#router.evictAll()));
   }
@@ -451,6 +461,14 @@ export class Backend {
     }
   }
 
+  /** Plain TCP needs none, because its writes are synchronous. @param {Tunnel} tunnel @param {import("./network/nodes.js").Dialed} dialed */
+  #openWatchdogConnection(tunnel, { origin, remote, learned }) {
+    if (!this.#blockingLimit || !(tunnel.features & FEATURE_TRACE) || this.#plain && !origin.url) return;
+    const dial = () => this.#nodes.attempt(origin, MIN_ATTACH_MS, learned || this.#nodes.learned.includes(remote) ? remote : undefined);
+    tunnel.watchdog = new WatchdogConnection((frame) => tunnel.send(frame), dial);
+    tunnel.watchdog.announce();
+  }
+
   /** Tells the node which of these rooms the store has. @param {Tunnel} tunnel @param {Uint8Array} list */
   async #findRooms(tunnel, list) {
     const payload = await this.#router.store?.findRooms(list);
@@ -515,6 +533,7 @@ export class Backend {
         if (dialed && tunnel.listsNodes && !this.#fixedNodes) tunnel.send({ type: NODES, payload: Buffer.from(dialed.remote) });
         else this.#nodes.learn(target, []);
         tunnel.setFinishTime(router.limits.finishWithin);
+        if (dialed) this.#openWatchdogConnection(tunnel, dialed);
         router.resume(tunnel);
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.sessions.expire()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
@@ -548,6 +567,11 @@ function checkStoreTime(options, name, min) {
   if (ms === undefined) return undefined;
   if (!options.store) throw new TypeError(`the option ${name} is set without the option store: add a store`);
   return checkInteger(name, ms, min, 2 ** 31 - 1);
+}
+
+/** @param {Options} options */
+function checkFunctionTimeout({ functionTimeout: ms }) {
+  return ms === undefined ? ms : checkInteger("functionTimeout", typeof ms === "number" ? Math.ceil(ms) : ms, 1, 2 ** 31 - 1);
 }
 
 /** @param {Options} options */

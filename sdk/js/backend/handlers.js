@@ -34,6 +34,7 @@ const TABLE = {
   dryRun: { number: 17, isOptIn: true },
   do: { number: 9, isCallback: true },
   every: { number: 11, isCallback: true, isTimer: true },
+  work: { number: 18, isCallback: true },
 };
 
 /** @typedef {keyof typeof TABLE} Handler */
@@ -42,7 +43,7 @@ const TABLE = {
 /** Returns a handler's row of the table, which is empty for an unknown name. @param {string} handler @returns {Traits} */
 export const traitsOf = (handler) => TABLE[/** @type {Handler} */ (handler)] ?? {};
 
-/** The names of the handlers that `serve` accepts, which are all but the callbacks `do` and `every`. */
+/** The names of the handlers that `serve` accepts, which are all but the callbacks. */
 export const HANDLER_NAMES = Object.keys(TABLE).filter((handler) => !traitsOf(handler).isCallback);
 
 /** Returns a handler's name in the log: "room.do" or "room.every" for a callback, and otherwise its own. @param {string} handler */

@@ -1,6 +1,6 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
 import { ASK_ACTIVITY, reportActivity } from "./room/activity.js";
-import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./tunnel/bodies.js";
+import { ACK_NOW, ALARM, FETCH, HANDLED, POST, ROOM_STORE, ROUND_TRIP, TRACE, TRACE_WATCHDOG, decodeJoin } from "./tunnel/bodies.js";
 import { FailureLog } from "./room/failure-log.js";
 import { Exchange } from "./requests/exchange.js";
 import { logGraceChange } from "./tunnel/grace.js";
@@ -110,6 +110,7 @@ export class Router {
       case FETCH:
         return TunnelFetches.of(tunnel).receive(frame);
       case TRACE:
+        if (frame.size === TRACE_WATCHDOG) return void tunnel.watchdog?.open(frame.client);
         if (frame.size === ASK_CHECK) return answerCheck(this, tunnel, frame);
         return frame.size === ASK_ACTIVITY ? reportActivity(tunnel, frame, this.#find(frame)) : this.#trace(frame);
       case ROUND_TRIP:

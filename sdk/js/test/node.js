@@ -1,15 +1,15 @@
 // Starts a real node, backends and clients for the tests of the backend.
 
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { format } from "node:util";
+import { format, promisify } from "node:util";
 import WebSocket from "ws";
 import { issueToken, serve } from "../backend/backend.js";
 import { connect, createRoom } from "../client/client.js";
@@ -42,10 +42,23 @@ export function memoryBucket(files = new Map()) {
 export const startNode = (...flags) => startBinary(BINARY, ...flags);
 
 /** Is like `startNode` for another build. @param {string} binary @param {string[]} flags */
-export async function startBinary(binary, ...flags) {
-  const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json");
+export const startBinary = (binary, ...flags) => launch(binary, () => ["dev", ...flags]);
+
+/** Starts `trunkline serve`, which contains crashes and requires `createApp`. */
+export async function startServingNode() {
+  const node = await launch(BINARY, (dir) => ["serve", "--data-dir", join(dir, "data"), "--advertise-addr=127.0.0.1", "--tls=off"]);
+  const createApp = (secret) => {
+    const name = `game-${randomUUID().slice(0, 8)}`, file = join(node.dir, name);
+    writeFileSync(file, secret, { mode: 0o600 });
+    return promisify(execFile)(BINARY, ["apps", "create", name, "--secret-file", file, "--admin", node.admin]);
+  };
+  return { ...node, createApp };
+}
+
+async function launch(binary, commandIn) {
+  const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json"), [command, ...flags] = commandIn(dir);
   const addresses = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"].map((port) => `--${port}-addr=127.0.0.1:0`);
-  const child = spawn(binary, ["dev", "--bind-addr=127.0.0.1", "--ports-file", file, ...addresses, ...flags], { stdio: "ignore" });
+  const child = spawn(binary, [command, "--bind-addr=127.0.0.1", "--ports-file", file, ...addresses, ...flags], { stdio: "ignore" });
   child.unref();
   process.on("exit", () => {
     child.kill("SIGKILL");
@@ -54,7 +67,8 @@ export async function startBinary(binary, ...flags) {
   await until(() => existsSync(file));
   const ports = JSON.parse(readFileSync(file, "utf8"));
   await until(async () => (await fetch(`http://${ports.admin[0]}/readyz`, { method: "HEAD" })).ok); // the ports are bound earlier
-  return { pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], admin: ports.admin[0], peer: ports.node[0], ca: readFileSync(ports.caFile) };
+  const ca = ports.caFile && readFileSync(ports.caFile);
+  return { dir, pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], admin: ports.admin[0], peer: ports.node[0], ca };
 }
 
 /** A new app on a node. Its backends and clients stop when the test ends. */

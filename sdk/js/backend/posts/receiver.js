@@ -179,7 +179,7 @@ export class PostReceiver {
     stored.changed();
     stored.checkpointDue ||= hasCrashed; // as for a message
     if (!room.expiry.mayBlockKind) room.expiry.acceptRequest();
-    const verdict = hasCrashed ? { outcome: FAILED } : await this.#call(delivery, post, stored);
+    const verdict = hasCrashed ? { outcome: FAILED } : await this.#call(delivery, post, stored, { sender: key, index: post.counter });
     if (verdict.outcome === HANDLED || verdict.outcome === FAILED) room.expiry.acceptRequest();
 
     if (verdict.outcome === undefined) {
@@ -210,11 +210,11 @@ export class PostReceiver {
     return true;
   }
 
-  /** @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored @returns {Promise<Verdict>} */
-  async #call({ batch, sender }, post, stored) {
+  /** @param {Delivery} delivery @param {BatchedPost} post @param {StoredRoom} stored @param {import("../room/trace.js").Call} input @returns {Promise<Verdict>} */
+  async #call({ batch, sender }, post, stored, input) {
     const { api, failures, handlers } = this.#room;
     try {
-      await failures.call("post", () => handlers.post?.(api, post.data, { from: batch.name, kind: sender.kind }));
+      await failures.call("post", () => handlers.post?.(api, post.data, { from: batch.name, kind: sender.kind }), undefined, input);
       return { outcome: HANDLED };
     } catch (error) {
       if (error instanceof CloseError) return { outcome: error.code >= 4100 && error.code < 4400 ? undefined : REFUSED, detail: error.message };

@@ -328,7 +328,7 @@ export class RoomRequests {
     try {
       if (!reply) {
         exchange.request = head.toRequest(body, exchange.signal);
-        reply = await this.#call(exchange.request, caller, head);
+        reply = await this.#call(exchange.request, caller, exchange);
       }
     } catch (error) {
       const goesOn = await this.#recover(exchange, error);
@@ -359,10 +359,11 @@ export class RoomRequests {
     stored?.addKeyed(identity, reply);
   }
 
-  /** @param {Request} request @param {Caller} caller @param {RequestHead} head */
-  async #call(request, caller, head) {
+  /** @param {Request} request @param {Caller} caller @param {Exchange} exchange */
+  async #call(request, caller, { head, id }) {
+    const { api, failures } = this.#room;
     try {
-      const response = await this.#room.failures.call("request", () => this.#room.handlers.request?.(this.#room.api, request, caller));
+      const response = await failures.call("request", () => this.#room.handlers.request?.(api, request, caller), undefined, { index: id });
       return await Reply.from(/** @type {Response} */ (response), request.method, (location) => head.locationInRoom(location));
     } catch (error) {
       if (isParseError(error)) return Reply.text(400, "cannot parse the request's body");

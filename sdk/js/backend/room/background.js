@@ -1,10 +1,18 @@
+import { createHash } from "node:crypto";
+import { runAs } from "./rejections.js";
 /** @import { RoomState } from "./room.js" */
+
+class BlockingError extends Error {
+  name = "BlockingError";
+}
 
 /** The pending promises of `room.keepLoadedUntil`. The node learns the age of the oldest, so that a move waits only for work that preceded it. */
 export class BackgroundWork {
   #room;
   /** Oldest first. @type {Set<{ since: number }>} */
   #pending = new Set();
+  /** The numbers of the work that has blocked a backend. @type {number[]} */
+  #skipped = [];
 
   /** @param {RoomState} room */
   constructor(room) {
@@ -19,6 +27,19 @@ export class BackgroundWork {
   get age() {
     const [oldest] = this.#pending;
     return oldest ? Math.floor(performance.now() - oldest.since) + 1 : 0;
+  }
+
+  /** @param {number} number */
+  skip(number) {
+    if (!this.#skipped.includes(number)) this.#skipped.push(number);
+  }
+
+  /** @template T @param {string} name @param {string} id @param {() => T} work @returns {T} */
+  run(name, id, work) {
+    if (typeof name !== "string" || typeof id !== "string" || typeof work !== "function") throw new TypeError("room.work takes a name, an ID and a function");
+    const index = createHash("sha256").update(id).digest().readUIntBE(0, 6);
+    if (this.#skipped.includes(index)) throw new BlockingError(`${name} blocked a backend for longer than functionTimeout, and does not run again`);
+    return runAs({ room: this.#room, handler: "work", input: { index } }, name, work);
   }
 
   /** @param {PromiseLike<unknown>} promise */

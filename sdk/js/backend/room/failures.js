@@ -13,12 +13,14 @@ import { nameInLog, traitsOf } from "../handlers.js";
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { Handler } from "../handlers.js" */
+/** @import { Origin } from "./blocking.js" */
+/** @import { Call } from "./trace.js" */
 
 /**
  * Tells the handler `error` which handler has thrown, and for which session.
  * @template [SessionData=any]
  * @typedef {object} Failure
- * @property {Exclude<Handler, "error" | "release" | "dryRun">} handler
+ * @property {Exclude<Handler, "error" | "release" | "dryRun" | "work">} handler
  * @property {Session<SessionData>} [session] the session for which the handler ran
  * @property {string} [function] the name passed to `room.track`, if a tracked function caused the exception
  */
@@ -46,6 +48,8 @@ export class Failures {
   survived = new SurvivedErrors();
   /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
   excused = false;
+  /** The last handler that the room's current task has called. @type {Origin | undefined} */
+  running;
   /**
    * Whether a fault or a stop has interrupted a fetch since the last handler began. Each excused exception needs a new interruption, so no
    * work is repeated forever.
@@ -69,19 +73,20 @@ export class Failures {
   /**
    * Calls one of the application's handlers, and returns its result. A promise that the call starts, and that rejects unhandled within
    * CERTAIN_MS, counts as an exception of the handler. A later rejection is only logged.
-   * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
+   * @template T @param {Handler} handler @param {() => T} call @param {Session} [session] @param {Call} [input] as for a trace
    */
-  call(handler, call, session) {
+  call(handler, call, session, input) {
     const start = performance.now();
     this.#interrupted = false;
     this.excused = false;
+    this.running = { room: this.#room, handler, input };
     return catchRejections((error, attribute) => {
       if (performance.now() - start < CERTAIN_MS) {
         attribute?.(error);
         return this.#rejected(handler, error, session);
       }
       this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameInLog(handler)} of room ${this.#room.label} has started`, error);
-    }, this.streaks.has(handler) ? () => this.#endStreakOnSuccess(handler, call()) : call);
+    }, this.streaks.has(handler) ? () => this.#endStreakOnSuccess(handler, call()) : call, this.running);
   }
 
   /** @template T @param {Handler} handler @param {T} result */
@@ -124,7 +129,7 @@ export class Failures {
     if (error instanceof CloseError && session) return session.close(error.code, error.message);
 
     this.#logLimited(`unhandled rejection in ${this.#nameInLog(handler, error)} of room ${room.label}`, error);
-    if (handler === "error" || handler === "release" || handler === "dryRun") return;
+    if (handler === "error" || handler === "release" || handler === "dryRun" || handler === "work") return;
 
     if (handler === "join") session?.close(1011);
     room.enqueue(() => {

@@ -2,35 +2,47 @@
 // intercepted, so the program's own listeners and --unhandled-rejections take precedence.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+/** @import { Origin } from "./blocking.js" */
 
 /** @typedef {(error: unknown) => void} Attribute */
 /** @typedef {(error: unknown, attribute?: Attribute) => void} OnRejection */
+/** `name` is that of the innermost tracked function. @typedef {{ onRejection?: OnRejection, attribute?: Attribute, origin?: Origin, name?: string }} Context */
 
 /**
  * Holds, for the async context of each handler, the function that gets its unhandled rejections. All backends of the process share it.
- * @type {AsyncLocalStorage<{ onRejection: OnRejection, attribute?: Attribute } | undefined>}
+ * @type {AsyncLocalStorage<Context | undefined>}
  */
 const listeners = new AsyncLocalStorage();
 let monitoring = false;
 
+export const currentContext = () => listeners.getStore();
+
 /**
  * Runs a function, and returns its result. A rejection that nothing handles, in the function or in anything that it starts, goes to
  * `onRejection`, unless the program has its own listeners for such errors.
- * @template T @param {OnRejection} onRejection @param {() => T} call
+ * @template T @param {OnRejection} onRejection @param {() => T} call @param {Origin} [origin]
  */
-export function catchRejections(onRejection, call) {
+export function catchRejections(onRejection, call, origin) {
   if (!monitoring) process.on("uncaughtExceptionMonitor", intercept);
   monitoring = true;
-  return listeners.run({ onRejection }, call);
+  return listeners.run({ onRejection, origin }, call);
 }
 
 /**
  * Runs part of a handler. The handler's `onRejection` receives `attribute` with each rejection from that part.
- * @template T @param {Attribute} attribute @param {() => T} call
+ * @template T @param {Attribute} attribute @param {() => T} call @param {string} [name]
  */
-export function attributeRejections(attribute, call) {
+export function attributeRejections(attribute, call, name) {
   const outer = listeners.getStore();
-  return outer ? listeners.run({ onRejection: outer.onRejection, attribute }, call) : call();
+  return outer ? listeners.run({ onRejection: outer.onRejection, attribute, origin: outer.origin, name }, call) : call();
+}
+
+/**
+ * Runs background work, which the watchdog must not take for the handler that has started it. That handler still gets its rejections.
+ * @template T @param {Origin} origin @param {string} name @param {() => T} call
+ */
+export function runAs(origin, name, call) {
+  return listeners.run({ ...listeners.getStore(), origin, name }, call);
 }
 
 /**

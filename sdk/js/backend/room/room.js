@@ -180,6 +180,7 @@ export class RoomState {
       this.#router.fairShare.noteTask(this);
       await task();
       this.trace.end();
+      this.failures.running = undefined;
       this.#heartbeatsInTask = 0;
       if (performance.now() < sliceEnd) continue;
       await nextTurn();

@@ -86,6 +86,8 @@ export class RoomTrace {
       this.#messages = new Map();
     } else if (kind === ALARM_FAILED) {
       this.#failedAlarm = { time: index, crashes: code };
+    } else if (kind === SKIP && code === handlerNumber("work")) {
+      this.#room.background.skip(index);
     } else if (kind === SKIP) {
       this.#skipped ??= new Set();
       this.#skipped.add(`${index} ${sessionKey({ client, user })}`);

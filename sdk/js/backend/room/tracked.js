@@ -46,7 +46,7 @@ export class TrackedFunctions {
     const earlier = this.#streaks.isEmpty ? 0 : this.#streaks.countOf(cleanName(name));
     let result;
     try {
-      result = attributeRejections((error) => this.#failed(name, serial, error, earlier), action);
+      result = attributeRejections((error) => this.#failed(name, serial, error, earlier), action, name);
     } catch (error) {
       this.#failed(name, serial, error);
       throw error;
@@ -135,6 +135,6 @@ export class TrackedFunctions {
 }
 
 /** Truncates a name, and replaces the characters that could break a log line or a format string. @param {string} name */
-function cleanName(name) {
+export function cleanName(name) {
   return Buffer.from(name).toString("utf8", 0, MAX_NAME).replace(/[^\p{L}\p{N} ._$:/#-]/gu, "?");
 }

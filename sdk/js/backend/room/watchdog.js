@@ -1,40 +1,77 @@
-// Ends a process that is blocked by a room which has already blocked another backend. The node tries such a room again and again, and a
-// blocked process never exits, so no supervisor would bring these backends back.
+// Notices from a worker thread that the event loop is blocked, and ends the process if it stays blocked.
+//
+// Node cannot safely interrupt running code: terminating it skips `finally` blocks and discards every room's pending microtasks. But the
+// inspector can run a function on top of the blocked stack, which shows whose code it is. That works only while JavaScript runs, so a
+// garbage collection or a suspended process is never counted.
 
+import { randomUUID } from "node:crypto";
 import inspector from "node:inspector";
-import { Worker } from "node:worker_threads";
+import { Worker, isMainThread } from "node:worker_threads";
 
-const BEAT = 500, MISSED_BEATS = 30;
-/** The worker ends after this many beats without a watched call. */
-const IDLE_BEATS = 10;
-/** The indexes of the two cells in shared memory: the count of beats that the main thread has missed, and whether a watched call runs. */
+export const BEAT_MS = 500;
+/** How many beats a call may block the process after `watchNextCall`. */
+const WATCHED_BEATS = 30;
+/** The cells in shared memory: how many beats the event loop has missed, and whether a watched call runs. */
 const MISSED = 0, WATCHES = 1;
 
-// The script of the worker thread, which kills the process once a watched call has blocked the main thread for MISSED_BEATS beats. It
-// counts its own beats instead of elapsed time, so it does not kill a process that was suspended as a whole.
+// This is text so that it survives bundlers. It counts beats instead of elapsed time, which passes in a suspended process too.
 const WORKER = `
-const { workerData: cells } = require("node:worker_threads");
+const { parentPort, workerData: { cells, expression } } = require("node:worker_threads");
+const kill = () => process.kill(process.pid, "SIGKILL");
+let isSampling = false;
 setInterval(() => {
-  if (!Atomics.load(cells, ${WATCHES}) || Atomics.add(cells, ${MISSED}, 1) < ${MISSED_BEATS}) return;
-  require("node:fs").writeSync(2, "trunkline: a room that has blocked another backend has blocked this one for ${BEAT * MISSED_BEATS / 1000} s, so the process ends; see 'trunkline rooms why'\\n");
-  process.kill(process.pid, "SIGKILL");
-}, ${BEAT});`;
+  const missed = Atomics.add(cells, ${MISSED}, 1);
+  if (!missed) return parentPort.postMessage(null);
+  if (missed >= ${WATCHED_BEATS} && Atomics.load(cells, ${WATCHES})) {
+    require("node:fs").writeSync(2, "trunkline: a room that has blocked another backend has blocked this one for ${BEAT_MS * WATCHED_BEATS / 1000} s, so the process ends; see 'trunkline rooms why'\\n");
+    kill();
+  }
+  if (isSampling) return;
+  isSampling = true;
+  try {
+    const session = new (require("node:inspector").Session)();
+    session.connectToMainThread();
+    session.post("Runtime.evaluate", { expression }, (error, reply) => setImmediate(() => {
+      session.disconnect(); // an open session would delay the exit of the process
+      isSampling = false;
+      if (reply?.result?.value === true) kill();
+    }));
+  } catch {}
+}, ${BEAT_MS});`;
+
+/**
+ * @typedef {object} Observer
+ * @property {() => boolean} sample runs once per beat on top of the blocked code, and returns true to end the process
+ * @property {() => void} recovered runs whenever the event loop is turning
+ */
 
 class Watchdog {
   /** The memory shared with the worker, or undefined while no worker runs. @type {Int32Array | undefined} */
   #cells;
-  #idleBeats = 0;
+  /** @type {Set<Observer>} */
+  #observers = new Set();
+  #isEnding = false;
+
+  /** Adds an observer, and reports whether this runtime lets it sample blocked code. @param {Observer} observer */
+  add(observer) {
+    this.#observers.add(observer);
+    this.#cells ??= this.#startWorker();
+    return Boolean(this.#cells) && isMainThread && !process.versions.bun && !process.versions.deno;
+  }
+
+  /** @param {Observer} observer */
+  delete(observer) {
+    this.#observers.delete(observer);
+  }
 
   /**
-   * Lets the worker thread kill the process if the next handler, which the pending microtasks start, blocks it. The watch ends when that
-   * handler first waits for something, because a later block may be another room's. A breakpoint looks like a block, so a process with a
-   * debugger is not watched.
+   * Lets the worker kill the process if the next handler, which the pending microtasks start, blocks it. This needs no observer. The watch
+   * ends when that handler first waits for something, because a later block may be another room's.
    */
   watchNextCall() {
-    if (inspector.url()) return;
+    if (hasDebugger()) return;
 
     this.#cells ??= this.#startWorker();
-    this.#idleBeats = 0;
     const cells = this.#cells;
     if (!cells) return;
 
@@ -42,26 +79,32 @@ class Watchdog {
     process.nextTick(() => Atomics.store(cells, WATCHES, 0));
   }
 
+  #sample() {
+    if (this.#isEnding) process.exit(1); // the first process of a container ignores its own SIGKILL
+    this.#isEnding = !hasDebugger() && [...this.#observers].some((observer) => observer.sample());
+    return this.#isEnding;
+  }
+
   #startWorker() {
-    const cells = new Int32Array(new SharedArrayBuffer(8));
+    const cells = new Int32Array(new SharedArrayBuffer(8)), key = `trunkline.watchdog.${randomUUID()}`;
     let worker;
     try {
-      worker = new Worker(WORKER, { eval: true, execArgv: [], workerData: cells });
+      worker = new Worker(WORKER, { eval: true, execArgv: [], workerData: { cells, expression: `globalThis[Symbol.for("${key}")]()` } });
     } catch {
       return undefined; // Node's permission model may forbid workers
     }
-    worker.on("error", () => {}).unref();
+    Object.defineProperty(globalThis, Symbol.for(key), { value: () => this.#sample() });
 
-    const timer = setInterval(() => {
+    // A message shows that the event loop turns even if a test has replaced the timers.
+    worker.on("error", () => {}).on("message", () => {
       Atomics.store(cells, MISSED, 0);
-      this.#idleBeats++;
-      if (this.#idleBeats < IDLE_BEATS && !inspector.url()) return;
-      clearInterval(timer);
-      this.#cells = undefined;
-      void worker.terminate();
-    }, BEAT).unref();
+      for (const observer of this.#observers) observer.recovered();
+    }).unref();
     return cells;
   }
 }
+
+/** A breakpoint looks like a block, so a process that accepts a debugger is never ended. */
+const hasDebugger = () => Boolean(inspector.url());
 
 export const watchdog = new Watchdog();

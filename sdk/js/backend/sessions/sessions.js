@@ -182,7 +182,7 @@ export class RoomSessions {
 
     fairShare.charge(payerOf(session), this.#room);
     try {
-      await this.#room.failures.call("join", () => this.#room.handlers.join?.(this.#room.api, session.api), session.api);
+      await this.#room.failures.call("join", () => this.#room.handlers.join?.(this.#room.api, session.api), session.api, { sender: session.key });
     } catch (error) {
       this.present.delete(session.api);
       session.connected = false;
@@ -273,9 +273,9 @@ export class RoomSessions {
    * @returns {Promise<CloseError | undefined> | undefined}
    */
   #callMessage(session, message, seq) {
-    const { api, failures } = this.#room;
+    const { api, failures } = this.#room, input = { sender: session.key, index: seq };
     try {
-      const result = failures.call("message", () => this.#room.handlers.message?.(api, session.api, message), session.api);
+      const result = failures.call("message", () => this.#room.handlers.message?.(api, session.api, message), session.api, input);
       if (!isThenable(result)) return undefined;
       return Promise.resolve(result).then(() => undefined, (error) => this.#recoverMessage(session, error, seq));
     } catch (error) {

@@ -103,7 +103,8 @@ export class TestBackend {
     const log = { info: logAt("info"), warn: logAt("warn"), error: logAt("error") };
 
     const store = options.store && this.#untilCrash(options.store);
-    this.#backend = serve({ ...options, nodes, fixedNodes: true, stayAtNode: true, plain: true, grace: GRACE_MS, store, log }, this.#observedHandlers());
+    // The watchdog would end the test runner.
+    this.#backend = serve({ ...options, functionTimeout: undefined, nodes, fixedNodes: true, stayAtNode: true, plain: true, grace: GRACE_MS, store, log }, this.#observedHandlers());
     this.#backend.closed.catch((error) => log.error(error));
     await this.#journal.result("the backend to attach", this.#backend.ready);
   }

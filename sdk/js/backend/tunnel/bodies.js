@@ -20,6 +20,8 @@ export const FEATURE_OUTCOMES = 16384;
 
 /** The frame that tells which handler runs, and the feature that allows the frame. */
 export const TRACE = 34, FEATURE_TRACE = 4096;
+/** The kinds of that frame with which a backend reports blocking code. */
+export const TRACE_BLOCKING_CALL = 22, TRACE_BLOCKING = 23, TRACE_WATCHDOG = 24;
 
 /** The feature of a node that shortens the grace period if the backend asks for that. */
 export const FEATURE_GRACE = 1 << 17;

@@ -1,7 +1,7 @@
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "../codec.js";
 import {
-  FEATURE_ALARMS, FEATURE_FINISH, FEATURE_GRACE, FEATURE_GRACE_CHANGES, FEATURE_NODES, FEATURE_PAUSE, FEATURE_RESUME, FINISH, FINISH_ASK,
-  FINISH_BUSY, FINISH_PAUSE, FINISH_PAUSED, FINISH_TIME, GRACE, MORE_FEATURES, NODES, OFFER, decodeRegistered, encodeProbe,
+  FEATURE_ALARMS, FEATURE_FINISH, FEATURE_GRACE, FEATURE_GRACE_CHANGES, FEATURE_NODES, FEATURE_PAUSE, FEATURE_RESUME, FEATURE_TRACE, FINISH,
+  FINISH_ASK, FINISH_BUSY, FINISH_PAUSE, FINISH_PAUSED, FINISH_TIME, GRACE, MORE_FEATURES, NODES, OFFER, decodeRegistered, encodeProbe,
 } from "./bodies.js";
 import { CloseError } from "../checks.js";
 import { GraceFitter } from "./grace.js";
@@ -82,6 +82,8 @@ export class Tunnel {
   heartbeatTime = { least: 0 };
   /** Whether a request has been open since the seeker has last cleared this. */
   sawRequests = false;
+  /** @type {import("./watchdog-connection.js").WatchdogConnection | undefined} */
+  watchdog;
 
   #sentHeartbeat = 0;
   /** The number of heartbeats in the node's heartbeat interval. It exceeds 1 if they also renew a lease. */
@@ -208,6 +210,7 @@ export class Tunnel {
     this.#resolveClosed = undefined;
     this.#resolveOpened(false);
     this.#resolveGoAway(false);
+    this.watchdog?.close();
     if (!this.window) return; // the lease belongs to the previous tunnel
     this.#events.lease.end();
     this.#events.detached();
@@ -237,6 +240,12 @@ export class Tunnel {
     const mustWait = this.#socket.writable && this.#socket.writableLength > 0;
     this.send(frame);
     return mustWait ? new Promise((resolve) => this.#flush(resolve)) : this.#flush();
+  }
+
+  /** Writes frames without the event loop. It bypasses the batch, which the blocked code may be changing. @param {Uint8Array} bytes */
+  reportBlocking(bytes) {
+    const socket = this.watchdog?.socket ?? this.#socket;
+    if (this.features & FEATURE_TRACE && socket.writable) socket.write(bytes);
   }
 
   /** @param {Uint8Array} bytes */

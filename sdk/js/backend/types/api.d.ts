@@ -132,6 +132,17 @@ export declare class Room<RoomData = any, SessionData = any> {
      * @returns {T}
      */
     track<T>(name: string, action: () => T, isRefusal?: (result: Awaited<T>) => boolean): T;
+    /**
+     * Starts work that runs outside the room's handlers, and returns its result. If the work blocks the backend beyond `functionTimeout`, it
+     * is reported under `name`, and a retry with the same ID throws an error named "BlockingError" instead of running. Other code that
+     * blocks outside a handler gets its room quarantined.
+     * @template T
+     * @param {string} name as for `track`
+     * @param {string} id identifies the work within the room, on every backend
+     * @param {() => T} work
+     * @returns {T}
+     */
+    work<T>(name: string, id: string, work: () => T): T;
     /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
     release(): void;
     /**

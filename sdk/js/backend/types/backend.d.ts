@@ -130,6 +130,11 @@ export type Options = {
      */
     retryPosts?: boolean;
     /**
+     * the milliseconds for which code may block the event loop, as an endless loop does. After that time,
+     * but no sooner than after 5 seconds, the process ends, and the cluster keeps the cause from the next backend. There is no limit by default
+     */
+    functionTimeout?: number;
+    /**
      * the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
      * `%` is doubled in a message that an exception follows
      */

@@ -106,6 +106,10 @@ declare const TABLE: {
         isCallback: true;
         isTimer: true;
     };
+    work: {
+        number: number;
+        isCallback: true;
+    };
 };
 export type Handler = keyof typeof TABLE;
 export type TracedHandler = Exclude<Handler, "error">;
@@ -113,7 +117,7 @@ export type TracedHandler = Exclude<Handler, "error">;
 /** @typedef {Exclude<Handler, "error">} TracedHandler */
 /** Returns a handler's row of the table, which is empty for an unknown name. @param {string} handler @returns {Traits} */
 export declare const traitsOf: (handler: string) => Traits;
-/** The names of the handlers that `serve` accepts, which are all but the callbacks `do` and `every`. */
+/** The names of the handlers that `serve` accepts, which are all but the callbacks. */
 export declare const HANDLER_NAMES: string[];
 /** Returns a handler's name in the log: "room.do" or "room.every" for a callback, and otherwise its own. @param {string} handler */
 export declare const nameInLog: (handler: string) => string;

@@ -24,7 +24,8 @@ import { isServerCall, receiveServerCall } from "./server-calls.js";
 /**
  * The options that typed rooms add to those of @trunkline/backend.
  * @typedef {object} TypedOptions
- * @property {number} [functionTimeout] the milliseconds after which an async function fails, and changes nothing. There is no limit by default
+ * @property {number} [functionTimeout] the milliseconds after which an async function fails, and changes nothing. A function that blocks the
+ *   event loop for that long, and for at least 5 seconds, ends the process instead. There is no limit by default
  * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker
  * @property {readonly ("join" | "tick")[]} [dryRun] the functions that a rollout also runs on its copy of a room, besides the constructor,
  *   `migrate` and `view`. List those that have no outside effects, or that skip them if `isDryRun()` is true
@@ -39,8 +40,8 @@ const LARGE_ROOM = 64 << 10;
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`
- *   and `log` as to `serve`
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
+ *   `functionTimeout` and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
 export function handlersOf(rooms, options = {}) {

@@ -19,7 +19,7 @@ const RELEASE_AFTER_MS = 30_000;
  * @returns {Backend}
  */
 export function serve(rooms, options = {}) {
-  const completed = complete(withoutTypedOptions(options));
+  const completed = complete({ ...withoutTypedOptions(options), functionTimeout: options.functionTimeout });
   const backend = serveHandlers(completed, handlersOf(rooms, { ...options, ...completed }));
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => backend.close().then(() => process.exit()));
   return backend;

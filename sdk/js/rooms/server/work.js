@@ -42,10 +42,11 @@ export async function runWork(host, moment, { id, name, input, runs = 1 }, signa
   const run = new WorkRun(host, moment, name, signal), own = new AbortController();
   signal.addEventListener("abort", () => run.enter(() => own.abort(signal.reason))); // the work's listeners may use the room
   try {
-    return endOf(await run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal: own.signal })));
+    const start = () => run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal: own.signal }));
+    return endOf(await host.room.work(`${host.kind.name}.${name}`, id, start));
   } catch (thrown) {
-    const error = run.explain(thrown);
-    return { error, isFinal: error instanceof Refusal || error instanceof MisuseError };
+    const error = run.explain(thrown), hasBlocked = error instanceof Error && error.name === "BlockingError";
+    return { error, isFinal: hasBlocked || error instanceof Refusal || error instanceof MisuseError };
   } finally {
     if (!signal.aborted) run.end(); // the callbacks of aborted work may still send events, which is not a mistake
   }

@@ -35,9 +35,9 @@ export class Fleet {
   }
 
   /** Resolves with the process once it has attached. */
-  async start(env) {
+  async start(env, options) {
     const name = `backend-${++this.#started}`;
-    const child = fork(this.#program, { env: { ...this.#env, ...env, NODE_URL: this.url, BACKEND_NAME: name }, execArgv: [] });
+    const child = fork(this.#program, { env: { ...this.#env, ...env, NODE_URL: this.url, BACKEND_NAME: name }, ...options, execArgv: options?.execArgv ?? [] });
     this.backends.set(name, Object.assign(child, { name }));
     child.on("exit", () => this.backends.delete(name));
     await once(child, "message");
@@ -52,8 +52,8 @@ export class Fleet {
     return until(async () => this.backends.get(JSON.parse(await this.command("rooms", "why", room, "--json")).room.backendName));
   }
 
-  connectServer() {
-    return connectServer({ nodes: this.url, secret: this.secret, app: this.app, timeout: 120_000 });
+  connectServer(options) {
+    return connectServer({ nodes: this.url, secret: this.secret, app: this.app, timeout: 120_000, ...options });
   }
 
   /** Returns a room's record from the store, without fencing its backend. */

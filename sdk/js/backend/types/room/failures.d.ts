@@ -5,8 +5,10 @@ import type { Session } from "../api.js";
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "../router.js";
 import type { Handler } from "../handlers.js";
+import type { Origin } from "./blocking.js";
+import type { Call } from "./trace.js";
 export type Failure<SessionData = any> = {
-    handler: Exclude<Handler, "error" | "release" | "dryRun">;
+    handler: Exclude<Handler, "error" | "release" | "dryRun" | "work">;
     /**
      * the session for which the handler ran
      */
@@ -29,14 +31,16 @@ export declare class Failures {
     survived: SurvivedErrors;
     /** Whether the last handler has thrown after an interruption. Its work then does not count as failed, and runs again after the reload. */
     excused: boolean;
+    /** The last handler that the room's current task has called. @type {Origin | undefined} */
+    running: Origin | undefined;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /**
      * Calls one of the application's handlers, and returns its result. A promise that the call starts, and that rejects unhandled within
      * CERTAIN_MS, counts as an exception of the handler. A later rejection is only logged.
-     * @template T @param {Handler} handler @param {() => T} call @param {Session} [session]
+     * @template T @param {Handler} handler @param {() => T} call @param {Session} [session] @param {Call} [input] as for a trace
      */
-    call<T>(handler: Handler, call: () => T, session?: Session): T;
+    call<T>(handler: Handler, call: () => T, session?: Session, input?: Call): T;
     /** Counts an exception after which the room keeps running. @param {Failure["handler"]} handler @param {unknown} error */
     countSurvived(handler: Failure["handler"], error: unknown): void;
     /**

@@ -21,3 +21,5 @@ export declare class TrackedFunctions {
     /** The name of the newest asynchronous call, unless that has ended. */
     get unfinished(): string | undefined;
 }
+/** Truncates a name, and replaces the characters that could break a log line or a format string. @param {string} name */
+export declare function cleanName(name: string): string;

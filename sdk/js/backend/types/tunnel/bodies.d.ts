@@ -11,6 +11,8 @@ export declare const ALARM = 33, FEATURE_ALARMS = 2048;
 export declare const FEATURE_OUTCOMES = 16384;
 /** The frame that tells which handler runs, and the feature that allows the frame. */
 export declare const TRACE = 34, FEATURE_TRACE = 4096;
+/** The kinds of that frame with which a backend reports blocking code. */
+export declare const TRACE_BLOCKING_CALL = 22, TRACE_BLOCKING = 23, TRACE_WATCHDOG = 24;
 /** The feature of a node that shortens the grace period if the backend asks for that. */
 export declare const FEATURE_GRACE: number;
 /** The frame with a client's round trip in microseconds, that of a client that waits for an acknowledgement, and their feature. */

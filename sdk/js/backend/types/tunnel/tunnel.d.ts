@@ -114,6 +114,8 @@ export declare class Tunnel {
     };
     /** Whether a request has been open since the seeker has last cleared this. */
     sawRequests: boolean;
+    /** @type {import("./watchdog-connection.js").WatchdogConnection | undefined} */
+    watchdog: import("./watchdog-connection.js").WatchdogConnection | undefined;
     /**
      * @param {{ socket: Duplex, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
      * @param {TunnelEvents} events
@@ -149,6 +151,8 @@ export declare class Tunnel {
      * @param {Frame} frame @returns {Promise<void> | void}
      */
     sendNow(frame: Frame): Promise<void> | void;
+    /** Writes frames without the event loop. It bypasses the batch, which the blocked code may be changing. @param {Uint8Array} bytes */
+    reportBlocking(bytes: Uint8Array): void;
     /** @param {Uint8Array} bytes */
     write(bytes: Uint8Array): void;
     /** Schedules one write for all the output of this turn of the event loop. */

@@ -8,7 +8,8 @@ export type Loaded = {
 };
 export type TypedOptions = {
     /**
-     * the milliseconds after which an async function fails, and changes nothing. There is no limit by default
+     * the milliseconds after which an async function fails, and changes nothing. A function that blocks the
+     * event loop for that long, and for at least 5 seconds, ends the process instead. There is no limit by default
      */
     functionTimeout?: number;
     /**
@@ -28,8 +29,8 @@ export type TypedOptions = {
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`
- *   and `log` as to `serve`
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
+ *   `functionTimeout` and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
 export declare function handlersOf(rooms: Rooms, options?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions): {

@@ -2,7 +2,7 @@ import { serve } from "@trunkline/rooms";
 import { rooms } from "./rooms.ts";
 import { store } from "./store.ts";
 
-// `functionTimeout` fails a hung function so that it cannot block its room.
+// `functionTimeout` fails a hung function, and restarts the backend after an endless loop.
 // `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
 // `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
 serve(rooms, { store, functionTimeout: 15_000, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });

@@ -1,0 +1,19 @@
+import type { Log } from "../backend.js";
+import type { Handler } from "../handlers.js";
+import type { RoomState } from "./room.js";
+import type { Call } from "./trace.js";
+export type Origin = {
+    room: RoomState;
+    handler: Handler;
+    input?: Call;
+};
+/** Times the code that blocks one backend, tells the node which call it is, and has the watchdog end the process at the limit. */
+export declare class BlockingLimit {
+    #private;
+    /** @param {number} timeout @param {Log} log */
+    constructor(timeout: number, log: Log);
+    /** @param {AbortSignal} signal ends the watch */
+    start(signal: AbortSignal): void;
+    sample(): boolean;
+    recovered(): void;
+}

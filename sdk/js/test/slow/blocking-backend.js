@@ -1,0 +1,68 @@
+// A backend for blocking.test.js, whose rooms block its event loop in various ways.
+
+import { execFileSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Room, call, isDryRun, task } from "../../rooms/server/rooms.js";
+import { note, serveInFleet } from "./typed-process.js";
+
+const { TUNNEL, USES_TLS, NO_TIMEOUT } = process.env;
+
+/** Blocks like any loop, but spares the CPU. The time of a suspension does not count. */
+function spin(ms = Infinity) {
+  note("any", "spin");
+  for (let left = ms; left > 0;) {
+    const start = Date.now();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    const elapsed = Date.now() - start;
+    left -= elapsed < 5000 ? elapsed : 0;
+  }
+}
+
+class Table extends Room {
+  state = { moves: 0, broken: "", failures: [] };
+  move = call(() => ++this.state.moves);
+  loop = call(() => spin());
+  loopAfterAwait = call(async () => {
+    await sleep(10);
+    spin();
+  });
+  breakView = call(() => void (this.state.broken = "view"));
+  startJob = call(() => void this.job.start(null));
+  job = task({ work: () => spin(), failed: ({ message }) => void this.state.failures.push(message) });
+
+  think = call(() => spin(4500));
+  thinkLong = call(() => spin(8000));
+  // No JavaScript runs meanwhile, as in a garbage collection.
+  collect = call(() => void execFileSync("sleep", ["8"]));
+
+  serverLoop() {
+    spin();
+  }
+
+  view() {
+    if (this.state.broken === "view" || isDryRun()) spin();
+    return this.state;
+  }
+}
+
+class Arena extends Room {
+  tickEvery = 20;
+  state = {};
+  tick() {
+    spin();
+  }
+}
+
+const chat = {
+  save: () => "",
+  async message(room, session, message) {
+    if (String(message) !== "loop") return session.send(message);
+    session.send("the tunnel is now writing");
+    await new Promise(setImmediate);
+    spin();
+  },
+};
+
+const tls = { ciphers: "PSK+HIGH", pskCallback: () => ({ psk: Buffer.alloc(32), identity: "test" }), checkServerIdentity() {} };
+const network = TUNNEL && { nodes: TUNNEL, fixedNodes: true, plain: !USES_TLS, tls };
+await serveInFleet({ table: Table, arena: Arena, chat }, { functionTimeout: NO_TIMEOUT ? undefined : 5000, ...network });
