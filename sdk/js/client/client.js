@@ -24,8 +24,9 @@ export { createRoom, login, logout, Message, RoomError, userOf };
  * @typedef {object} RoomOptions
  * @property {string} room the name or the id of the room, 1 to 64 bytes
  * @property {string | ((renew: boolean) => string | Promise<string>)} [token] a token, or a function that returns one. It is
- *   called before each connect; `renew` is true if the node has rejected the last token, or the token is about to expire. All
- *   tokens must belong to the same user. If omitted, the client logs in anonymously or with `nickname`
+ *   called before each connect; `renew` is true if the node has rejected the last token, or the token is about to expire. It throws
+ *   to be called again, and returns "" if the user is logged out, which closes the room. If it returns another user's token, the
+ *   unacknowledged messages are reported as `lost`. If omitted, the client logs in anonymously or with `nickname`
  * @property {string} [nickname]
  * @property {boolean | "tab"} [remember] without `token`: stay the same user after a reload, in all tabs if true, or only in this one
  * @property {boolean} [unreliable] use WebTransport if possible, so that `send` can send unreliable messages
@@ -98,8 +99,7 @@ export class Room {
   #tries = 0; // attempts since the last stable connection
   #since = Infinity; // when the client joined
   #renew = false; // the node has rejected the token
-  #token = ""; // set if the client logged in by itself
-  #presented = ""; // the last token that a node was given
+  #token = ""; // the latest token of `user`
   #reason = "";
   #warned = false; // `send` has warned about an option
   #closing = false;
@@ -301,14 +301,19 @@ export class Room {
    * @returns {Promise<Reconnect>}
    */
   async #connect(nodes) {
-    const text = await this.#getToken(nodes) ?? "", token = encoder.encode(text); // Hermes would encode "undefined"
-    this.user = userOf(text);
+    const text = this.#token = await this.#getToken(nodes);
+    if (!text) return this.#handleEnd({ code: 4002, reason: "Logged out" });
+    const token = encoder.encode(text), previous = this.user;
+    this.user = userOf(text) || previous; // the node rejects a token that names nobody
+    if (previous && previous !== this.user) {
+      this.#abandon(); // nothing of the previous user may be sent as this one
+      this.#handleEnd({ code: 1006, reason: "New user" });
+    }
     if (this.#end) return "never";
     if (token.length > MAX_TOKEN) return this.#handleEnd({ code: 4002, reason: `The token has ${token.length} bytes, and the limit is ${MAX_TOKEN}` });
     // A node that opens a connection only to refuse it must not keep overtaking a slower one.
     const [pipe, node] = await this.#open(nodes.filter((node, i) => !i || !this.#refusing.has(node)));
     this.#lastNode = node;
-    this.#presented = text;
     return new Promise((resolve) => {
       this.#continue = resolve;
       this.#attach(pipe, node);
@@ -350,9 +355,9 @@ export class Room {
     this.#next = connection;
     const optional = region && !this.#joined ? [backendVersion, region] : backendVersion ? [backendVersion] : [];
     connection.send({
-      type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(app.match(/../g) ?? [], (x) => parseInt(x, 16)),
+      type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(/** @type {string[]} */ (app.match(/../g)), (x) => parseInt(x, 16)),
       client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seenAtConnect = this.#seen, name: encoder.encode(room),
-      token: encoder.encode(this.#presented), version: encoder.encode(version),
+      token: encoder.encode(this.#token), version: encoder.encode(version),
       payload: Uint8Array.from(optional.map((text) => encoder.encode(text)).flatMap((field) => [field.length >> 8, field.length, ...field])),
     });
   }
@@ -385,17 +390,15 @@ export class Room {
     const { token, app, nickname, remember } = this.#options;
     if (typeof token === "string") return token;
     if (token) return token(this.#renew);
-    if (remember || !this.#token || this.#renew) {
-      this.#token = await (remember ? remembered({ nodes, app, nickname, remember }, this.#renew ? this.#token : "", true)
-        : staggered(nodes, (node) => login({ nodes: node, app, nickname })).then(([token, node]) => {
-          nodes.splice(0, nodes.indexOf(node));
-          return token;
-        }));
-      // From a new user, the backend could not recognize a message that it has already handled.
-      const same = remember && userOf(this.#token) === this.user;
-      if (!same && this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
-    }
-    return this.#token;
+    if (remember) return remembered({ ...this.#options, nodes }, this.#renew ? this.#token : "", true);
+    if (this.#token && !this.#renew) return this.#token;
+
+    const [text, node] = await staggered(nodes, (node) => login({ nodes: node, app, nickname }));
+    nodes.splice(0, nodes.indexOf(node));
+    // Nobody else shares this login, so unsent messages carry over. The backend could not recognize a duplicate of the others.
+    this.user = "";
+    if (this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
+    return text;
   }
 
   /**
@@ -498,15 +501,11 @@ export class Room {
   /** Sends a new token before the current one expires. @param {Connection} connection */
   async #renewToken(connection) {
     const { token, remember, nodes } = this.#options;
+    if (typeof token === "string") return;
     try {
-      let next;
-      if (typeof token === "function") next = await token(true);
-      else if (!token && remember) {
-        next = await remembered({ ...this.#options, nodes: [...new Set([this.node, ...nodes])] }, this.#token);
-        if (userOf(next) !== this.user) return; // after a logout, the session lasts as long as its token
-        this.#token = next;
-      } else return;
-      this.#presented = next;
+      const next = await (token ? token(true) : remember && remembered({ ...this.#options, nodes: [this.node, ...nodes] }, this.#token));
+      if (!next || userOf(next) !== this.user) return; // after a logout, the session lasts as long as its token
+      this.#token = next;
       connection.send({ type: TOKEN, payload: encoder.encode(next) });
     } catch {} // the node closes the connection at expiry, and the reconnect retries
   }
@@ -523,8 +522,16 @@ export class Room {
 
   /** Drops the kept messages up to and including `seq`. @param {number} seq */
   #forget(seq) {
-    while (this.#kept[0]?.seq <= seq) this.buffered -= this.#kept.shift()?.bytes.length ?? 0;
+    while (this.#kept[0]?.seq <= seq) this.buffered -= /** @type {{ bytes: Uint8Array }} */ (this.#kept.shift()).bytes.length;
     if (this.#closing && !this.#kept.length) this.#finish(CLOSED);
+  }
+
+  /** Closes the connections, and reports the unacknowledged messages as lost. */
+  #abandon() {
+    this.#current?.leave();
+    this.#next?.leave();
+    this.#current = this.#next = this.waiting = undefined;
+    if (this.#kept.length) this.#lose(this.#kept[0].seq, this.#seq);
   }
 
   /** @param {Why} why */
@@ -535,11 +542,8 @@ export class Room {
     clearTimeout(this.#closeTimer);
     this.#leaving.abort();
     for (const event of EVENTS) globalThis.removeEventListener?.(event, this.#retryNow);
-    this.#current?.leave();
-    this.#next?.leave();
-    this.#current = this.#next = this.waiting = undefined;
     this.#settle?.reject(new RoomError(why));
-    if (this.#kept.length) this.#lose(this.#kept[0].seq, this.#seq);
+    this.#abandon();
     this.#set("closed", why);
     this.#wake();
     this.#arrived();
