@@ -84,7 +84,7 @@ function inTurn(task) {
 }
 
 /** @param {App & Guest} options @returns {Promise<string>} */
-const newUser = async ({ nickname, remember, ...app }) =>
+export const newUser = async ({ nickname, remember, ...app }) =>
   (await post(app, nickname ? "login/nickname" : "login/anonymous", 5000,
     JSON.stringify({ nickname, renewable: remember ? true : undefined }))).token;
 

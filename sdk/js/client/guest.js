@@ -1,0 +1,38 @@
+// A guest login that several sessions can share.
+
+import { post } from "./api.js";
+import { newUser, remembered } from "./remember.js";
+/** @import { App } from "./api.js" */
+/** @import { Guest } from "./remember.js" */
+
+/**
+ * Returns a function for the `token` option, which logs in as a guest and renews that login. Without `remember`, the login lasts as
+ * long as the function. If the cluster no longer accepts it, the function throws an error with status 401, which closes a room.
+ * @param {App & Guest} options
+ * @returns {(renew: boolean) => Promise<string>}
+ */
+export function guestTokens(options) {
+  let token = "";
+  /** The request in flight. All sessions of a guest renew at the same time. @type {Promise<string> | undefined} */
+  let pending;
+
+  /** @param {boolean} renew */
+  async function fetchToken(renew) {
+    if (options.remember) return remembered(options, renew ? token : "", true);
+    if (!token) return newUser({ ...options, remember: true }); // requests a renewable token, but stores nothing
+    return renew ? renewToken(options, token) : token;
+  }
+
+  return async (renew) => token = await (token && !renew ? fetchToken(false) : pending ??= fetchToken(renew).finally(() => pending = undefined));
+}
+
+/** @param {App} app @param {string} token @returns {Promise<string>} */
+async function renewToken(app, token) {
+  try {
+    return (await post(app, "renew", 5000, "{}", { Authorization: token })).token;
+  } catch (error) {
+    const failure = /** @type {{ code?: string, status?: number }} */ (error);
+    if (failure.code === "not_found" || failure.code === "login_disabled") failure.status = 401; // a retry cannot help
+    throw failure;
+  }
+}
