@@ -1,9 +1,11 @@
 // @trunkline/rooms/client calls typed rooms from a browser or from Node. It imports nothing of a game's backend but types.
 
-import { connect as connectSession, login, userOf } from "@trunkline/client";
+import { connect as connectSession, userOf } from "@trunkline/client";
+import { guestTokens } from "@trunkline/client/guest";
 import { CallError, Refusal, isRefusal } from "../shared/errors.js";
 import { DEFAULT_APP, MAX_CALL, WINDOW } from "../shared/protocol.js";
 import { gameOf } from "./game.js";
+import { Identity } from "./identity.js";
 /** @import { App, RoomOptions } from "@trunkline/client" */
 /** @import { Link } from "./link.js" */
 
@@ -49,7 +51,7 @@ function wholeURL(node) {
 
 /**
  * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
- * It waits for as long as no node can be reached, and rejects if a node refuses the login.
+ * It waits for as long as no node can be reached, and rejects if a node refuses the login or the first call of `token` throws.
  * @template Rooms
  * @param {GameOptions} [options]
  * @returns {Promise<Game<Rooms>>}
@@ -57,27 +59,29 @@ function wholeURL(node) {
 export async function connect(options = {}) {
   const { version, nickname, remember = "document" in globalThis, token: given } = options, address = locate(options);
   const scope = `${address.nodes} ${address.app}`; // before `auto` extends its list
-  const first = typeof given === "function" ? await given(false) : given ?? await logIn({ ...address, nickname, remember });
-  const token = given ?? (remember ? undefined : first); // the client renews a remembered login
+  const source = given ?? guestTokens({ ...address, nickname, remember });
+  const first = typeof source === "string" ? source : await (given ? source(false) : logIn(source));
+  const identity = new Identity(userOf(first));
 
   /** @param {string} name @returns {import("./link.js").Dial} */
   const dial = (name) => (link) => {
     const keep = 2 * WINDOW * MAX_CALL; // so that `send` never throws
+    const token = typeof source === "string" ? source : identity.guard(source);
     const session = connectSession({ ...options, ...address, remember, token, keep, room: name, version: String(version ?? "") });
     forwardEvents(session, link, name);
     return session;
   };
-  return gameOf({ user: userOf(first), version, scope, dial });
+  return gameOf({ identity, version, scope, dial });
 }
 
 /**
  * Logs in and returns the token. It retries with growing pauses while no node answers or the status is 429 or 5xx, and throws otherwise.
- * @param {Parameters<typeof login>[0]} options
+ * @param {import("./identity.js").TokenSource} source
  */
-async function logIn(options) {
+async function logIn(source) {
   for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
     try {
-      return await login(options);
+      return await source(false);
     } catch (error) {
       const { status = 503 } = /** @type {{ status?: number }} */ (error);
       if (error instanceof TypeError || status < 500 && status !== 429) throw error;
@@ -89,14 +93,13 @@ async function logIn(options) {
 
 /** @param {ReturnType<typeof connectSession>} session @param {Link} link @param {string} name the room's */
 function forwardEvents(session, link, name) {
-  const noteConnection = () => link.noteConnection(session.status === "connected", session.waiting);
   session.on("message", (message) => link.receive(String(message)));
   session.on("gap", () => link.sync());
   session.on("lost", () => queueMicrotask(() => link.sync())); // the session may be about to report its end
-  session.on("waiting", noteConnection);
+  session.on("waiting", (waiting) => link.noteConnection(session.status === "connected", waiting));
   session.on("status", (status, why) => {
     if (why?.final) link.end(why.code, why.reason);
-    else noteConnection();
+    else link.noteConnection(status === "connected", session.waiting, why);
     const isExpected = !why || why.code === 1000 || link.snapshot.error instanceof Refusal;
     if (!isExpected) console.warn(`Room ${name}: ${status}. ${why.reason}`);
   });

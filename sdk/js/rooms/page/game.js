@@ -4,6 +4,7 @@
 import { nameOf } from "../shared/protocol.js";
 import { Link } from "./link.js";
 import { LinkPool } from "./pool.js";
+/** @import { Identity } from "./identity.js" */
 /** @import { Dial, Expectation } from "./link.js" */
 
 /** Maps a kind's function, such as `game.match`, to the links that its hooks and stores share. @type {WeakMap<object, LinkPool>} */
@@ -59,21 +60,31 @@ function handleOf(link, call) {
 
 /**
  * @param {object} how
- * @param {string} how.user
+ * @param {string} [how.user] for a game whose user cannot change
+ * @param {Pick<Identity, "user" | "release">} [how.identity]
  * @param {number | undefined} how.version
  * @param {string} [how.scope] identifies the cluster and the app
  * @param {(room: string) => Dial} how.dial
  * @param {(link: Link, name: string, input: unknown) => Promise<unknown>} [how.call]
  */
-export function gameOf({ user, version, scope, dial, call = (link, name, input) => link.call(name, input) }) {
+export function gameOf({ user = "", identity = { user, release() {} }, version, scope, dial, call = (link, name, input) => link.call(name, input) }) {
   /** @type {Map<string, { link: Link, handle: unknown }>} */
   const rooms = new Map();
+  /** The open links of handles, hooks and stores. @type {Set<Link>} */
+  const links = new Set();
+
+  /** @param {Link} link */
+  function track(link) {
+    links.add(link);
+    link.on("", () => link.snapshot.status === "closed" && links.delete(link));
+    return link;
+  }
 
   /** @param {string} kind */
   function entranceOf(kind) {
     /** @type {Expectation} */
     const expected = { version };
-    const makeLink = (/** @type {string} */ id) => new Link(dial(nameOf(kind, id)), expected);
+    const makeLink = (/** @type {string} */ id) => track(new Link(dial(nameOf(kind, id)), expected));
     const entrance = (id = "") => {
       const name = nameOf(kind, id), known = rooms.get(name);
       if (known && !known.link.isClosing) return known.handle;
@@ -85,10 +96,14 @@ export function gameOf({ user, version, scope, dial, call = (link, name, input) 
       return handle;
     };
 
-    pools.set(entrance, new LinkPool(makeLink, expected, scope && JSON.stringify([scope, user, kind])));
+    pools.set(entrance, new LinkPool(makeLink, expected, () => scope && JSON.stringify([scope, identity.user, kind])));
     return entrance;
   }
 
-  const close = async () => void await Promise.all([...rooms.values()].map(({ link }) => link.close()));
-  return withAnyName({ user, close }, entranceOf);
+  async function close() {
+    identity.release();
+    await Promise.all([...links].map((link) => link.close()));
+  }
+
+  return withAnyName({ get user() { return identity.user; }, close }, entranceOf);
 }

@@ -1,7 +1,7 @@
 import { CallError, Refusal } from "../shared/errors.js";
 import { checkJSON } from "../shared/json.js";
 import { apply } from "../shared/patch.js";
-import { MAX_CALL, REFUSED, WINDOW } from "../shared/protocol.js";
+import { INTERNAL, JOIN_FAILED, MAX_CALL, REFUSED, TRY_LATER, WINDOW } from "../shared/protocol.js";
 /** @import { WaitReason } from "@trunkline/client" */
 /** @import { Down, Reply, Up } from "../shared/protocol.js" */
 /** @import { Snapshot, Status } from "../shared/types.js" */
@@ -46,6 +46,8 @@ export class Link {
   #isConnected = false;
   #isOutdated = false;
   #viewFailed = false;
+  /** Lasts until the room's next message, because a node accepts each retry before `join` runs. */
+  #joinFailed = false;
   /** @type {WaitReason | undefined} */
   #sessionWaiting;
   /** @type {Promise<void> | undefined} */
@@ -118,6 +120,7 @@ export class Link {
       this.#isOutdated = version !== this.#expected.version;
     }
 
+    this.#joinFailed = false;
     this.#viewFailed = viewFailed ?? (this.#viewFailed && !sync);
     if (isValid) this.#show(view, patches);
     else this.#update({});
@@ -136,9 +139,13 @@ export class Link {
     this.#idleTimer = setTimeout(() => this.#confirm(), IDLE_MS);
   }
 
-  /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
-  noteConnection(isConnected, waiting) {
+  /** @param {boolean} isConnected @param {WaitReason | undefined} waiting @param {{ code: number, reason: string }} [why] the connection closed */
+  noteConnection(isConnected, waiting, why) {
     if (this.snapshot.status === "closed") return;
+    if (!this.#joinFailed && why && isJoinFailure(why)) {
+      this.#joinFailed = true;
+      this.sync(); // so that even a quiet room sends a message once it works
+    }
     this.#isConnected = isConnected;
     this.#sessionWaiting = waiting;
     this.#update({});
@@ -268,7 +275,7 @@ export class Link {
     const whileOpen = this.#isOutdated ? "outdated" : next.state === undefined ? "connecting" : this.#isConnected ? "connected" : "reconnecting";
     if (next.status !== "closed") {
       next.status = whileOpen;
-      next.waiting = this.#sessionWaiting ?? (this.#viewFailed ? "view-failed" : undefined);
+      next.waiting = this.#sessionWaiting ?? (this.#joinFailed ? "join-failed" : this.#viewFailed ? "view-failed" : undefined);
     }
     if (next.state === before.state && next.status === before.status && next.waiting === before.waiting) return;
     this.snapshot = next;
@@ -288,6 +295,9 @@ export class Link {
     }
   }
 }
+
+/** @param {{ code: number, reason: string }} why */
+const isJoinFailure = ({ code, reason }) => code === INTERNAL || code === TRY_LATER && reason === JOIN_FAILED;
 
 /** @param {string} call @param {Error | undefined} cause why the room is closed */
 const notSent = (call, cause) => cause instanceof Refusal ? cause : new CallError("failed", `cannot call ${call}: ${cause?.message ?? "the room is closed"}`, cause);

@@ -41,7 +41,7 @@ export class Membership {
   /** @returns {Snapshot} */
   snapshot = () => {
     const snapshot = (this.#held?.link ?? this.#pool.peek(this.#id))?.snapshot ?? CONNECTING;
-    const keepsPlaceholder = this.#placeholder === CONNECTING ? !snapshot.waiting : snapshot.waiting !== "view-failed";
+    const keepsPlaceholder = this.#placeholder === CONNECTING ? !snapshot.waiting : !snapshot.waiting?.endsWith("-failed");
     return snapshot.status === "connecting" && keepsPlaceholder ? this.#placeholder : snapshot;
   };
 

@@ -10,7 +10,7 @@ export class LinkPool {
   /** @type {Map<string, { link: Link, references: number }>} */
   #entries = new Map();
 
-  /** @param {(id: string) => Link} makeLink @param {Expectation} expected @param {string} [identity] identifies the cluster, app, user and kind */
+  /** @param {(id: string) => Link} makeLink @param {Expectation} expected @param {() => string | undefined} identity identifies the cluster, app, user and kind */
   constructor(makeLink, expected, identity) {
     this.expected = expected;
     this.#makeLink = makeLink;
@@ -42,7 +42,7 @@ export class LinkPool {
 
   /** Reports whether another pool joins the same rooms as the same user, as after a hot reload has rerun `connect`. @param {LinkPool} other */
   isEquivalent(other) {
-    return other !== this && this.#identity !== undefined && other.#identity === this.#identity;
+    return other !== this && this.#identity() !== undefined && other.#identity() === this.#identity();
   }
 
   /** Closes a link, but waits if its replacement is still joining, so that the user stays online. @param {string} id @param {Link} link */

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CloseError } from "@trunkline/backend";
-import { REFUSED, TRY_LATER } from "../shared/protocol.js";
+import { JOIN_FAILED, REFUSED, TRY_LATER } from "../shared/protocol.js";
 import { isFirstLife } from "./first-life.js";
 import { callerOf } from "./run.js";
 /** @import { Session } from "@trunkline/backend" */
@@ -157,7 +157,7 @@ export class Presence {
    * @param {Session} session @param {unknown} error
    */
   #turnAway(session, error) {
-    const { room, publisher } = this.#host, { code, message } = error instanceof CloseError ? error : new CloseError(TRY_LATER, "Try again");
+    const { room, publisher } = this.#host, { code, message } = error instanceof CloseError ? error : new CloseError(TRY_LATER, JOIN_FAILED);
     if (!(error instanceof CloseError)) this.#host.report(error);
     void room.committed().then(() => {
       publisher.flush();

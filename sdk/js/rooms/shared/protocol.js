@@ -48,6 +48,10 @@ export const WINDOW = 64;
 export const REFUSED = 4600;
 /** The close code after which a page reconnects, or a post is retried. */
 export const TRY_LATER = 4100;
+/** The reason that goes with TRY_LATER when `join` threw after waiting for `create`. Released backends send this text. */
+export const JOIN_FAILED = "Try again";
+/** The close code for an exception on the backend, such as one in `join`. The client reconnects. */
+export const INTERNAL = 1011;
 
 /** Returns a room's name: "kind:id", or only the kind if the ID is empty. @param {string} kind @param {string} id */
 export function nameOf(kind, id) {

@@ -21,7 +21,7 @@ import { App, BINARY, LONG_GRACE, startNode, until } from "../node.js";
 import { typedProject } from "../typed.js";
 
 const node = await startNode(LONG_GRACE);
-let viewIsBroken = false, onClaim;
+let viewIsBroken = false, joinIsBroken = false, onClaim;
 
 class Counter extends Room {
   state = { count: 0, log: [] };
@@ -31,6 +31,7 @@ class Counter extends Room {
     return this.state;
   }
   join() {
+    if (joinIsBroken) throw new Error("a bug in join");
     if (this.id === "private") return refuse("private");
     this.state.log.push(`+${this.userName}`);
   }
@@ -46,9 +47,13 @@ class Counter extends Room {
   ring = call(() => this.rang.send());
 }
 
+class Made extends Counter {
+  create = call(() => {});
+}
+
 async function startApp(t, options) {
   const app = new App(t, node);
-  app.backend = app.serve(handlersOf({ counter: Counter }, options), { store: memoryBucket(), ...options });
+  app.backend = app.serve(handlersOf({ counter: Counter, made: Made }, options), { store: memoryBucket(), ...options });
   await app.backend.ready;
   app.enter = async (options) => {
     const game = await connect({ nodes: `http://${node.client}`, app: app.id, WebSocket, ...options });
@@ -101,6 +106,22 @@ test("a page whose session has expired gets the whole view again, and its waitin
   proxy.down = false;
   assert.deepEqual([await added, ann.status, ann.state.count], [111, "connected", 111]);
 });
+
+for (const kind of ["counter", "made"]) {
+  test(`a client waits with join-failed until the join of a ${kind} room works`, async (t) => {
+    const app = await startApp(t), seen = [];
+    t.mock.method(console, "warn", () => {});
+    t.after(() => joinIsBroken = false);
+    joinIsBroken = true;
+    const room = (await app.as("ann"))[kind]("1");
+    room.subscribe(() => seen.push(room.waiting));
+    if (kind === "made") await room.create();
+    await until(() => console.warn.mock.callCount() >= 3);
+    assert.deepEqual([room.status, room.error, seen.slice(seen.indexOf("join-failed"))], ["connecting", undefined, ["join-failed"]]);
+    joinIsBroken = false;
+    assert.deepEqual([await room.add(1), room.waiting, room.state.log], [1, undefined, ["+ann"]]);
+  });
+}
 
 test("while a view throws, its user stays online, and her call resolves when the view works again", async (t) => {
   const app = await startApp(t), counter = (await app.as("ann")).counter("1");
