@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hotLoad } from "./refresh.js";
-import { StrictMode, Suspense, act, createElement as h, lazy, useEffect } from "react";
+import { StrictMode, Suspense, act, createElement as h, lazy, useEffect, useState } from "react";
 import { createRoot } from "react-dom/client";
 import { useRoom as usePlainRoom } from "../client/react.js";
 import { ACK, LOST } from "../codec.js";
@@ -79,6 +79,33 @@ test("a hook's listeners stop when it unmounts, and closing a handle leaves the 
   await game.match("1").close();
   sessions[0].say({ events: [["rang"]] });
   assert.deepEqual([listener.mock.callCount(), openOf(sessions)], [1, [true, false]]);
+});
+
+test("closing the game closes its hooks", async (t) => {
+  const { sessions, hooks, game } = await mountTyped(t);
+  await step(() => game.close());
+  assert.deepEqual([hooks.first.status, openOf(sessions)], ["closed", [false]]);
+});
+
+test("a backlog of views renders once, even if an effect sets state for each", async (t) => {
+  const sessions = [], game = fakeGame(sessions), committed = [];
+  let onCommit;
+  await newRenderer(t)(h(function Chat() {
+    const { state } = useRoom(game.chat), [, setCopy] = useState();
+    useEffect(() => {
+      setCopy(state);
+      if (state) committed.push(state);
+      onCommit?.();
+    }, [state]);
+  }));
+  await step(() => sessions[0].join(0));
+
+  globalThis.IS_REACT_ACT_ENVIRONMENT = false; // `act` would batch the renders
+  const rendered = new Promise((resolve) => onCommit = resolve);
+  for (let view = 1; view <= 40; view++) await sessions[0].say({ view });
+  await rendered;
+  globalThis.IS_REACT_ACT_ENVIRONMENT = true;
+  assert.deepEqual(committed, [40]);
 });
 
 test("a new hook retries a room that has refused an earlier one", async (t) => {

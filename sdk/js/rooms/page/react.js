@@ -1,6 +1,6 @@
 // The React hook `useRoom`, which keeps a component in a typed room. Only this file imports React, which is an optional peer dependency.
 
-import { useInsertionEffect, useMemo, useRef, useSyncExternalStore } from "react";
+import { useCallback, useInsertionEffect, useMemo, useReducer, useRef, useSyncExternalStore } from "react";
 import { CONNECTING, Membership } from "./membership.js";
 /** @import { Entrance } from "../shared/types.js" */
 
@@ -20,6 +20,10 @@ export function useRoom(kind, id = "") {
   const membership = useMemo(() => new Membership(kind, id, committed.current), [kind, id]);
   useInsertionEffect(() => void (committed.current = membership), [membership]);
 
-  const snapshot = useSyncExternalStore(membership.subscribe, membership.snapshot, () => CONNECTING);
+  // React batches state updates, but renders each notification of a store synchronously. A backlog of views would starve the updates
+  // that effects make, and exceed React's limit on nested updates.
+  const [, rerender] = useReducer((count) => count + 1, 0);
+  const subscribe = useCallback(() => membership.subscribe(rerender), [membership]);
+  const snapshot = useSyncExternalStore(subscribe, membership.snapshot, () => CONNECTING);
   return useMemo(() => membership.offer(snapshot), [membership, snapshot]);
 }
