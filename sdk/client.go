@@ -72,10 +72,10 @@ type ClientConfig struct {
 	// token is about to expire. Calls do not overlap.
 	//
 	// Return the same token until renew is true, which means that the token was rejected or is about to expire. If the node
-	// also rejects the new token, Run returns an error.
+	// also rejects the new token, Run returns an error. Return an error to be called again, and "" if the user is logged out.
 	//
-	// All tokens must belong to the same user, because the backend detects duplicate messages per user. Each anonymous login
-	// creates a new user, so log in once and keep the token.
+	// If a token belongs to another user, the client discards its unacknowledged messages and reports them to OnGap. Each
+	// anonymous login creates a new user, so log in once and keep the token.
 	TokenSource func(ctx context.Context, renew bool) (string, error)
 	// TLS is the optional TLS configuration. Its ServerName defaults to the host of the address.
 	TLS *tls.Config
@@ -133,7 +133,7 @@ type Gap struct {
 	// From and To are the sequence numbers of the first and last missing message from the backend. Both are zero if unknown.
 	From, To uint64
 	// Lost is the number of this client's messages that may not have arrived. A message is given up if its handler has
-	// failed, or if several backends have failed while handling it.
+	// failed, if several backends have failed while handling it, or if the client becomes another user.
 	Lost int
 	// Certain is true if messages from the backend are known to be missing. From and To are then set.
 	Certain bool

@@ -119,7 +119,8 @@ type joiner struct {
 
 	nodes dial.Nodes[dial.Transport] // the learned and the avoided nodes; safe for concurrent use
 
-	everConnected bool // a connection has been served, so that each later one resumes the session
+	user          string // the sender of the queued messages; "" until a token names one
+	everConnected bool   // a connection has been served, so that each later one resumes the session
 	// reached lists the configured address of the last served connection, and the addresses that have answered a dial since.
 	// If the client dials again, each of these nodes has refused or lost it, so dialStaggered does not use them as alternatives.
 	reached []string
@@ -135,6 +136,9 @@ func (j *joiner) connect(ctx context.Context, addr string) (*connection, error) 
 	if err != nil {
 		return nil, fmt.Errorf("get token from TokenSource: %w", err)
 	}
+	if err := j.switchUser(tokenUserID(token)); err != nil {
+		return nil, err
+	}
 
 	d := j.dialStaggered(ctx, addr)
 	if d.Err != nil {
@@ -143,9 +147,36 @@ func (j *joiner) connect(ctx context.Context, addr string) (*connection, error) 
 	return j.joinOver(ctx, d, token)
 }
 
+var errUserChanged = errors.New("the token belongs to another user than the open connection")
+
+// switchUser discards the previous user's messages and reports them as lost, so that they are never sent as another user. If that user's
+// connection is still open, switchUser closes it instead and returns errUserChanged, and the caller must retry.
+func (j *joiner) switchUser(user string) error {
+	if user == "" || user == j.user { // the node rejects a token that names nobody
+		return nil
+	}
+	if out := j.queue.attached(); out != nil {
+		out.t.Close()
+		return errUserChanged
+	}
+
+	if last, count := j.queue.outstanding(); j.user != "" {
+		if count > 0 {
+			j.receive.reportGap(Gap{Lost: count}) // first, so that Flush does not return before the report
+		}
+		j.queue.startAt(last + 1)
+	}
+	j.user = user
+	return nil
+}
+
 // connectTo dials target and no other node, and joins the room there within dialTimeout, with the token that the session already has.
 func (j *joiner) connectTo(ctx context.Context, target nodeTarget) (*connection, error) {
 	token := j.tokens.current()
+	if tokenUserID(token) != j.user { // a renewal returned it, so the node is about to close the connection
+		return nil, errUserChanged
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	d := j.nodes.DialOne(ctx, target.origin, target.at)

@@ -205,6 +205,13 @@ func (q *sendQueue) askForAck() {
 	}
 }
 
+// outstanding returns the number of the last message, and how many messages are neither acknowledged nor reported lost.
+func (q *sendQueue) outstanding() (last uint64, count int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.seq, len(q.pending) - q.countUpTo(q.completed, len(q.pending))
+}
+
 // announce returns the number of the first message that a new connection will send: the oldest pending one, or else the next one. The queue
 // keeps the messages from there on until startAt or withdraw, even if the current connection acknowledges them.
 func (q *sendQueue) announce() uint64 {

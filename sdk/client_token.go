@@ -43,7 +43,7 @@ func (k *tokenKeeper) fetch(ctx context.Context, renew bool) (string, error) {
 	token = cleanText(token)
 	user := tokenUserID(token)
 	if user != "" && k.user != "" && user != k.user {
-		k.log.Warn("TokenSource returned a token for another user, so resent messages may be handled twice")
+		k.log.Warn("TokenSource returned a token for another user, so unacknowledged messages are discarded")
 	}
 	k.user = user
 	k.last = token

@@ -90,3 +90,52 @@ func TestClientReportsAChangeOfUser(t *testing.T) {
 		logs.await(t, "another user")
 	})
 }
+
+func TestClientSendsNoMessageAsAnotherUser(t *testing.T) {
+	for name, interrupt := range map[string]func(*nodeClient){
+		"a broken connection": func(peer *nodeClient) { peer.nc.Close() },
+		"a draining node":     func(peer *nodeClient) { peer.send(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			memnet.Test(t, func(t *testing.T) {
+				n, gaps, user := newFakeNode(t, false), make(chan Gap, 10), "ann"
+				c, err := NewClient(ClientConfig{
+					Addrs: []string{n.addr()}, App: testApp, Room: "5", Dial: memnet.DialFunc(t), Log: slog.New(slog.DiscardHandler),
+					OnGap: func(g Gap) { gaps <- g },
+					TokenSource: func(context.Context, bool) (string, error) {
+						defer func() { user = "bob" }()
+						return IssueToken("secret", UserToken{User: user})
+					},
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				go func() { _ = c.Run(t.Context()) }()
+				send := func(text string) {
+					if err := c.Send([]byte(text)); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				send("from ann")
+				peer := n.nextClient(t)
+				peer.accept(1, 1)
+				peer.readMessage(1)
+				interrupt(peer)
+
+				peer = n.nextClient(t)
+				if got := UserOf(string(peer.body.Token)); got != "bob" || peer.body.Next != 2 {
+					t.Fatalf("%s continues at message %d, want bob at 2", got, peer.body.Next)
+				}
+				if g := <-gaps; g.Lost != 1 {
+					t.Errorf("the client reports %+v, want one lost message", g)
+				}
+				peer.accept(2, 1)
+				send("from bob")
+				if got := peer.readMessage(2); string(got) != "from bob" {
+					t.Errorf("the node got %q", got)
+				}
+			})
+		})
+	}
+}
