@@ -38,7 +38,8 @@ typedef struct {
 	void *user;
 	const char *room;   /* 1 to 64 bytes of UTF-8 */
 	uint8_t client_id[16]; /* random bytes, new for each client */
-	/* token returns a valid token. It is called for each connection, and again before the token expires. */
+	/* token returns a valid token. It is called for each connection, and again before the token expires. If the
+	   token belongs to another user, the client discards its kept messages and calls gap. */
 	const char *(*token)(void *user);
 	/* connect opens a connection from a new socket. It returns 1 when ready, -1 on failure and 0 while pending.
 	   After a 0 it is called again with begin = 0. */
@@ -73,6 +74,8 @@ typedef struct {
 	uint64_t drain_by; /* the end of that wait, or 0 before the next tl_update */
 	/* the session */
 	uint64_t last, seen; /* numbers of the last message sent and received */
+	uint64_t sender;     /* tl__user of the kept messages */
+	uint64_t reopened;   /* the first message since tl_reopen, which belongs to the next token, or 0 */
 	size_t queued;       /* bytes of keep already copied to out */
 	uint8_t keep[TL_KEEP]; /* frames */
 	/* the connection */
@@ -238,14 +241,63 @@ static inline void tl__forget(tl_client *c, uint64_t seq, size_t most) {
 	c->queued = c->queued > n ? c->queued - n : 0;
 }
 
+/* tl__claims decodes the payload of a JWT into json, which needs more bytes than the token, and returns its size. */
+static inline size_t tl__claims(const char *token, char *json) {
+	static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+	const char *p = token ? strchr(token, '.') : NULL, *digit;
+	uint32_t bits = 0;
+	size_t size = 0;
+	for (int count = 0; p && *++p && (digit = strchr(digits, *p)) != NULL;) {
+		bits = bits << 6 | (uint32_t)(digit - digits);
+		count += 6;
+		if (count >= 8) count -= 8, json[size++] = (char)(bits >> count);
+	}
+	json[size] = 0;
+	return size;
+}
+
+/* tl__user returns the FNV-1a hash of the top-level claim "sub", or else "id", or 0 if there is neither. */
+static inline uint64_t tl__user(const char *json, size_t size) {
+	const char *key = "";
+	uint64_t id = 0;
+	int depth = 0, is_value = 0;
+	for (size_t i = 0; i < size; i++) {
+		uint64_t hash = 14695981039346656037u;
+		const char *text = json + i;
+		if (*text == '{' || *text == '[') depth++;
+		if (*text == '}' || *text == ']') depth--;
+		if (*text == ':' || *text == ',') is_value = *text == ':';
+		if (*text != '"') continue;
+		for (int escaped = 0; ++i < size && (escaped || json[i] != '"'); escaped = !escaped && json[i] == '\\')
+			hash = (hash ^ (uint8_t)json[i]) * 1099511628211u;
+		if (depth != 1) continue;
+		if (!is_value) key = text;
+		else if (!strncmp(key, "\"sub\"", 5)) return hash;
+		else if (!strncmp(key, "\"id\"", 4)) id = hash;
+	}
+	return id;
+}
+
+/* tl__set_sender discards the messages of a previous user, and returns whether there were any. */
+static inline int tl__set_sender(tl_client *c, uint64_t user) {
+	size_t kept = c->kept;
+	if (!user) return 0; /* the node rejects the token */
+	if (c->sender && c->sender != user) tl__forget(c, c->reopened ? c->reopened : c->last + 1, kept);
+	c->sender = user;
+	c->reopened = 0;
+	return c->kept < kept;
+}
+
 static inline void tl__begin(tl_client *c) {
 	uint8_t b[256 + 8192], *p = b;
+	int discarded;
 	const char *token = c->config.token(c->config.user);
 	size_t room = strlen(c->config.room), size = token ? strlen(token) : 0;
 	size_t version = c->config.backend_version ? strlen(c->config.backend_version) : 0;
 	if (room > 64) { tl__fail(c, 4003, "room name exceeds 64 bytes; shorten config.room"); return; }
 	if (size > 8192) { tl__fail(c, 4002, "token exceeds 8192 bytes; issue a token with fewer claims"); return; }
 	if (version > 64) { tl__fail(c, 1008, "backend version exceeds 64 bytes; shorten config.backend_version"); return; }
+	discarded = tl__set_sender(c, tl__user((char *)b, tl__claims(token, (char *)b)));
 	c->state = TL_JOINING;
 	c->heard = c->since = c->now;
 	c->loose_sent = c->loose_seen = c->acked = c->got = c->timed_at = 0;
@@ -269,6 +321,7 @@ static inline void tl__begin(tl_client *c) {
 		memcpy(p, c->config.backend_version, version);
 	}
 	tl__frame(c, TL__CONNECT, c->resumed ? TL__RESUMED : 0, b, (size_t)(p + version - b));
+	if (discarded) c->config.gap(c->config.user);
 }
 
 static inline void tl__data(tl_client *c, int flags, uint64_t seq, const uint8_t *p, size_t n) {
@@ -467,6 +520,7 @@ static inline void tl_close(tl_client *c) {
 static inline void tl_reopen(tl_client *c) {
 	c->closing = c->draining = 0;
 	c->drain_by = 0;
+	c->reopened = c->last + 1;
 	tl__down(c);
 }
 

@@ -36,7 +36,7 @@ const LEAVE_TIMEOUT = 5000  # milliseconds that leave waits for acknowledgements
 const DIAL_TIMEOUT = 5000   # handshake timeout in milliseconds. A connection that outlasts it resets the backoff
 
 var app = ""                # the app's ID, so that the node rejects the token of another app. With "", the token identifies the app
-var token = ""              # may be replaced by a newer one at any time
+var token = ""              # may be replaced at any time. Another user's token discards the unacknowledged messages, and emits gap
 var backend_version = ""    # the version that the room's backend must have, or "" for any version
 var certificate = null      # an X509Certificate to trust, or null for the project's certificates
 var certificate_name = ""   # the name in the certificate, if that is not the host
@@ -50,6 +50,7 @@ var _port
 var _room
 var _id = Crypto.new().generate_random_bytes(16)
 var _kept = []              # [number, frame] of messages that are not acknowledged
+var _sender = ""            # the user whose messages are in _kept
 var _queued = 0             # entries of _kept already copied to _out
 var _last = 0
 var _seen = 0
@@ -100,6 +101,8 @@ func open(host, port, room, new_token):
 		_closed(1008, "app ID must be 64 hex digits; check the property app")
 	else:
 		_down()
+		if _set_sender():
+			emit_signal("gap")
 
 # send sends a message, now or when the client is connected. On failure it returns false and sets send_error.
 func send(data):
@@ -193,7 +196,28 @@ func _dial(now):
 	if udp.connect_to_host(address, _port) != OK or _dtls.connect_to_peer(udp, validate, certificate_name if certificate_name else _host, certificate) != OK:
 		_down()
 
+# _set_sender discards the messages of a previous user, and returns whether there were any.
+func _set_sender():
+	var user = _user_of(token)
+	if not user: # the node rejects the token
+		return false
+	var discards = _sender and _sender != user and not _kept.empty()
+	_sender = user
+	if discards:
+		_kept = []
+		_queued = 0
+	return discards
+
+func _user_of(jwt):
+	var parts = jwt.split(".")
+	if parts.size() != 3:
+		return ""
+	var text = parts[1].replace("-", "+").replace("_", "/")
+	var claims = JSON.parse(Marshalls.base64_to_utf8(text + "=".repeat(posmod(-text.length(), 4)))).result
+	return str(claims.get("sub", claims.get("id", ""))) if claims is Dictionary else ""
+
 func _begin(now):
+	var discarded = _set_sender()
 	state = State.JOINING
 	_heard = now
 	_since = now
@@ -225,6 +249,8 @@ func _begin(now):
 		b.put_u16(text.to_utf8().size())
 		b.put_data(text.to_utf8())
 	_stream(_frame(CONNECT, RESUMED if _resumed else 0, b.data_array))
+	if discarded:
+		emit_signal("gap")
 
 # _down closes the connection and schedules a reconnect, unless the client is leaving.
 func _down():

@@ -84,6 +84,14 @@ func TestGodotClientDeliversOrReportsBeforeItLeaves(t *testing.T) {
 	}
 }
 
+func TestGodotClientSendsNoMessageAsAnotherUser(t *testing.T) {
+	t.Parallel()
+	out, err := godotCommand(t, "testdata/users.gd").Output()
+	if err != nil || !strings.HasSuffix(string(out), "\n1\n2\n3\ngap\n1\ngap\n0\n") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestGodotClientExplainsInvalidInput(t *testing.T) {
 	t.Parallel()
 	const want = `

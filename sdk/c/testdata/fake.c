@@ -209,6 +209,40 @@ static int new_token(const tl_config *config) {
 	return 0;
 }
 
+static const char *current_token;
+
+static const char *on_current_token(void *user) {
+	(void)user;
+	return current_token;
+}
+
+/* connect_with makes the client reconnect with a token, and returns the number of its first kept message. */
+static uint64_t connect_with(const char *token) {
+	current_token = token;
+	tl__down(&c);
+	tl_update(&c, c.now + 10000);
+	return tl__first(&c);
+}
+
+static int another_user(tl_config config) {
+	config.token = on_current_token;
+	tl_init(&c, &config);
+	gaps = 0;
+	tl_send(&c, "x", 1);
+	connect_with("e30.eyJpZCI6ImFubiJ9.c2ln"); /* {"id":"ann"} */
+	/* {"data":{"sub":"x"},"name":"\"}","id":"y","sub": "ann"} */
+	if (connect_with("e30.eyJkYXRhIjp7InN1YiI6IngifSwibmFtZSI6IlwifSIsImlkIjoieSIsInN1YiI6ICJhbm4ifQ.c2ln") != 1 || connect_with(NULL) != 1 || gaps)
+		return printf("the same user loses a message\n");
+	/* {"data":{"id":"ann"},"id":"bob"} */
+	if (connect_with("e30.eyJkYXRhIjp7ImlkIjoiYW5uIn0sImlkIjoiYm9iIn0.c2ln") != 2 || gaps != 1) return printf("another user resends a message\n");
+	tl_send(&c, "y", 1);
+	tl_reopen(&c);
+	tl_send(&c, "z", 1);
+	/* {"sub":"eve"} */
+	if (connect_with("e30.eyJzdWIiOiJldmUifQ.c2ln") != 3 || !c.kept || gaps != 2) return printf("tl_reopen mixes up two users' messages\n");
+	return 0;
+}
+
 /* random_datagram generates a nearly valid datagram. */
 static int random_datagram(void *user, void *data, size_t size) {
 	static const int types[] = {2, 2, 2, 2, 3, 4, 5, 17, 18, 24, 24, 25, 26, 27, 19, 99};
@@ -258,6 +292,6 @@ int main(void) {
 	config.message = on_message;
 	config.gap = on_gap;
 	return early_acknowledgement(&config) || closed_each_time(&config, 4100) || closed_each_time(&config, 1012) || new_token(&config) ||
-		explains_invalid_input(config) || close_after_send(&config, 1) || close_after_send(&config, 0) ||
+		explains_invalid_input(config) || another_user(config) || close_after_send(&config, 1) || close_after_send(&config, 0) ||
 		long_names(config) || busy(config) || acknowledge_close(&config, 4401) || acknowledge_close(&config, 1012) || leave_dead_node(&config) || random_node(config);
 }

@@ -22,8 +22,8 @@ namespace Trunkline
         public string? Token { get; set; }
 
         /// <summary>
-        /// Returns a fresh token, always for the same user. <see cref="Room.Poll"/> calls it if the client has no token, if the token
-        /// is about to expire, and if the node has rejected it.
+        /// Returns a fresh token. <see cref="Room.Poll"/> calls it if the client has no token, if the token is about to expire, and
+        /// if the node has rejected it. If the user changes, the unacknowledged messages are reported as lost.
         /// </summary>
         public Func<Task<string>>? GetToken { get; set; }
 

@@ -24,6 +24,7 @@ namespace Trunkline
         private readonly TaskCompletionSource<Task> left = Tasks.NewSource<Task>();
         private RoomState state;
         private Connection? pending; // replaces Current once its node has accepted the client
+        private string user = ""; // the sender of the outbox's messages
         private ulong written; // the last message that a connection has carried
         private ulong seen; // the last message received
         private ulong seenAtConnect;
@@ -87,15 +88,30 @@ namespace Trunkline
         public Connection Join(NodeSocket socket, string node, string token)
         {
             _ = pending?.LeaveAsync();
+            SetUser(Login.UserOf(token));
             pending = new Connection(this, socket, node);
             if (IsClosed) _ = pending.LeaveAsync();
             pending.Send(Handshake.Connect(options, clientId, token, HasJoined, Outbox.First, seenAtConnect = seen));
             return pending;
         }
 
+        /// <summary>Discards the connection and the messages of a previous user, so that nothing is sent as someone else.</summary>
+        public void SetUser(string next)
+        {
+            if (next.Length == 0) return; // the node rejects the token
+            var previous = user;
+            user = next;
+            if (previous.Length == 0 || previous == next || IsClosed) return;
+            _ = Current?.LeaveAsync();
+            if (Current != null) SetStatus(RoomStatus.Reconnecting, new CloseReason(CloseReason.Broken, "New user"));
+            Current = null;
+            if (Outbox.Messages.Count > 0) Lose(Outbox.First, Outbox.First + (ulong)Outbox.Messages.Count);
+        }
+
         /// <summary>Gives up the messages that the backend may have handled, since it would not recognize them from another user.</summary>
         public void BecomeNewUser()
         {
+            user = ""; // nobody else shares the client's own login, so unsent messages carry over
             if (!IsClosed && Outbox.First <= written) Lose(Outbox.First, written + 1);
         }
 

@@ -11,6 +11,7 @@ namespace Trunkline.Tests
             DuplicatesAreDroppedAndGapsReported();
             LostMessagesAreReportedAndNotResent();
             MessagesThatTheEndDropsAreReported();
+            NoMessageIsSentAsAnotherUser();
             UnacknowledgedMessagesAreBounded();
             UnpolledMessagesBecomeOneGap();
             BadOptionsAreRejected();
@@ -45,6 +46,18 @@ namespace Trunkline.Tests
             session.Dispose();
             session.Send(new byte[1]); // a game learns of the end only when it polls
             Check.Equal(Drain(inbox), "Lost 2-3, State 0-0, Lost 4-4");
+        }
+
+        private static void NoMessageIsSentAsAnotherUser()
+        {
+            var inbox = new Inbox(1 << 20);
+            using var session = NewSession(inbox);
+            foreach (var user in new[] { "ann", "", "ann", "bob" })
+            {
+                session.SetUser(user);
+                session.Send(new byte[1]);
+            }
+            Check.Equal((Drain(inbox), session.Outbox.First), ("Lost 1-3", 4UL));
         }
 
         private static void UnacknowledgedMessagesAreBounded()
