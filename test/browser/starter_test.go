@@ -103,6 +103,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 
 	project.checkDistantOpponent(ann, bob)
 	checkInvitation(t, browser, url)
+	project.checkBan(browser.OpenStarter(t, url))
 	project.checkEndlessLoop()
 	project.interruptDev()
 	project.checkDebugger()
@@ -160,6 +161,17 @@ func (p *starterProject) checkInspection(match string) {
 		import { fetchRoom } from "@trunkline/backend";
 		const response = await fetchRoom({ url: "http://%s:8080", secret: "dev-secret" }, "lobby", "/inspect");
 		assert.equal((await response.json()).state?.matches[0].id, %q);`, p.ip, match))
+}
+
+// checkBan reloads a banned guest's page, whose login then fails before React has rendered anything.
+func (p *starterProject) checkBan(guest harness.StarterWindow) {
+	guest.WaitText("nav", "Matches:")
+	user := guest.WaitUntil(`JSON.parse(atob(Object.entries(sessionStorage).find(([key]) => key.startsWith("trunkline login"))[1]
+		.split(".")[1].replaceAll("-", "+").replaceAll("_", "/"))).id`)
+	p.run(harness.Binary(p.t), "users", "ban", user, "--id", "--reason", "no spam", "--admin", p.lastPrinted(`console is at (\S+)`))
+	guest.WaitText("nav", "no spam")
+	guest.Reload()
+	guest.WaitUntil(`!$("nav") && $("#root").textContent.includes("no spam")`)
 }
 
 // checkDebugger also restarts the backend, which must get the debugger's port again.

@@ -39,7 +39,7 @@ export function App() {
       {own && own.id !== id && button("Back to my match", async () => own.id)}
       {(!own || own.reserved) && button("Find me a match", find)}
       {!hasOpponent && !own?.reserved && button("Invite a friend", invite)}
-      <small>{matches && !waiting ? `Matches: ${matches.length}` : <Notice status={status} waiting={waiting} error={error} />}</small>
+      <small>{matches && !waiting && !error ? `Matches: ${matches.length}` : <Notice status={status} waiting={waiting} error={error} />}</small>
       {matches?.map((match) => <a key={match.id} href={`#${match.id}`} aria-current={match.id === id}>
         <Players players={match.players} />
         <small>{actionFor(match)}</small>

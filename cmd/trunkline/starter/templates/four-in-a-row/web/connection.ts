@@ -11,7 +11,10 @@ const guest = {
   remember: import.meta.env.DEV ? "tab" as const : true, // in development, each window is a separate player
 };
 
-export const game = await connect<typeof rooms>({ ...guest, version: VERSION });
+export const game = await connect<typeof rooms>({ ...guest, version: VERSION }).catch((error: Error) => {
+  document.getElementById("root")!.textContent = error.message; // such as a ban. React has not started yet
+  throw error;
+});
 
 /** Saves a nickname in the guest's login, which the browser remembers. The user ID stays the same. */
 export const saveNickname = (nickname: string) => login({ ...guest, nickname });

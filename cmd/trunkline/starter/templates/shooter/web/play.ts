@@ -28,9 +28,11 @@ export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: 
   let facts: Uint8Array | undefined;
   let game: Game | undefined;
   let closeReason = "";
+  let joinFailed = false;
 
   function notice() {
     if (room.status === "closed") return closeReason;
+    if (joinFailed) return explainWait("join-failed")!;
     if (!game) return explainWait(room.waiting) ?? "Connecting…";
     return room.status === "connected" ? explainWait(room.waiting) ?? "" : "Waiting for the server…";
   }
@@ -40,6 +42,7 @@ export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: 
   }
 
   function receive(message: Uint8Array) {
+    joinFailed = false;
     if (!isMotion(message)) {
       facts = message;
       return;
@@ -88,6 +91,7 @@ export function play(canvas: HTMLCanvasElement, { match, ...join }: Join, show: 
     room.on("waiting", updateView),
     room.on("status", (_, why) => {
       closeReason = why?.reason || "The match has ended";
+      joinFailed ||= why?.code === 1011; // the backend threw, and the client retries
       updateView();
     }),
   ];
