@@ -17,6 +17,12 @@ const REFUSAL_HINTS = {
   "outdated": "The room's class has a new version. Leave and join again.",
 };
 
+/** @type {Record<string, string>} */
+const FAILURE_HINTS = {
+  "view-failed": "The room's view function throws.",
+  "join-failed": "The room's join function throws, or the room fails to load.",
+};
+
 /** Reports whether a typed room has closed a session because it got a plain message. @param {{ code: number, reason: string }} [why] */
 export const wantsCalls = (why) => why?.code === REFUSED && why.reason === "invalid-message";
 
@@ -40,11 +46,12 @@ export class TypedPlayer {
   constructor(session, log) {
     const link = this.#link = new Link(() => session, {});
     this.#log = log;
-    const noteConnection = () => link.noteConnection(session.status === "connected", session.waiting);
+    /** @param {{ code: number, reason: string }} [why] */
+    const noteConnection = (why) => link.noteConnection(session.status === "connected", session.waiting, why);
     session.on("gap", () => link.sync());
     session.on("lost", () => queueMicrotask(() => link.sync())); // the session may be about to close
-    session.on("waiting", noteConnection);
-    session.on("status", (_, why) => why?.final ? link.end(why.code, why.reason) : noteConnection());
+    session.on("waiting", () => noteConnection());
+    session.on("status", (_, why) => why?.final ? link.end(why.code, why.reason) : noteConnection(why));
     link.on("", () => {
       const { error } = link.snapshot;
       if (error instanceof Refusal) log("bad", `Refused: ${describeRefusal(error)}`);
@@ -84,7 +91,7 @@ export class TypedPlayer {
   view(id) {
     const { state, status, waiting } = this.#link.snapshot, isHeld = hasSelection(id);
     if (!isHeld) this.#shownView = state;
-    const problem = status === "outdated" ? REFUSAL_HINTS.outdated : waiting === "view-failed" && "The room's view function throws.";
+    const problem = status === "outdated" ? REFUSAL_HINTS.outdated : waiting && FAILURE_HINTS[waiting];
     return h("div.view",
       h("h2", "View", isHeld && h("span.note", " · paused while text is selected")),
       problem && h("p.bad", problem),
