@@ -13,7 +13,7 @@ async function main() {
   $("#logout").onclick = () => attempt(post("/logout").then(() => location.reload()));
 
   // The client calls `token` again before the token expires.
-  const game = await connect<typeof rooms>({ nodes, app, token: () => post("/token") });
+  const game = await connect<typeof rooms>({ nodes, app, token: fetchToken });
   const board = game.board();
   board.subscribe(() => render(board, game.user));
   board.on("wrote", ({ story, index, word }) => {
@@ -91,6 +91,14 @@ function renderCursors({ state }: Handle<Board>) {
     cursor.style.cssText = `left: ${100 * x}%; top: ${100 * y}%`;
     return cursor;
   }));
+}
+
+/** Returns "" after a logout, which closes the board. After an exception, the client tries again. */
+async function fetchToken() {
+  const response = await fetch("/token", { method: "POST", headers: { "Content-Type": "application/json" }, body: "{}" });
+  if (response.status === 401) return "";
+  if (!response.ok) throw new Error(await response.text());
+  return response.text();
 }
 
 async function post(path: string, body = {}) {
