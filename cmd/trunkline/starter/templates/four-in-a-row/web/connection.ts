@@ -12,8 +12,8 @@ const guest = {
 };
 
 export const game = await connect<typeof rooms>({ ...guest, version: VERSION }).catch((error: Error) => {
-  document.getElementById("root")!.textContent = error.message; // such as a ban. React has not started yet
-  throw error;
+  document.getElementById("root")!.textContent = error.message; // such as the reason for a ban
+  return new Promise<never>(() => {}); // the game does not start
 });
 
 /** Saves a nickname in the guest's login, which the browser remembers. The user ID stays the same. */
