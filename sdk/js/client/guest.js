@@ -1,4 +1,4 @@
-// A guest login that several sessions can share.
+// The tokens of a guest whom several rooms share.
 
 import { post } from "./api.js";
 import { newUser, remembered } from "./remember.js";

@@ -27,8 +27,9 @@ export type RoomOptions = {
     room: string;
     /**
      * a token, or a function that returns one. It is
-     * called before each connect; `renew` is true if the node has rejected the last token, or the token is about to expire. All
-     * tokens must belong to the same user. If omitted, the client logs in anonymously or with `nickname`
+     * called before each connect; `renew` is true if the node has rejected the last token, or the token is about to expire. It throws
+     * to be called again, and returns "" if the user is logged out, which closes the room. If it returns another user's token, the
+     * unacknowledged messages are reported as `lost`. If omitted, the client logs in anonymously or with `nickname`
      */
     token?: string | ((renew: boolean) => string | Promise<string>);
     nickname?: string;

@@ -21,6 +21,8 @@ export type Saved = {
  * @returns {string}
  */
 export declare const userOf: (token: string) => string;
+/** @param {App & Guest} options @returns {Promise<string>} */
+export declare const newUser: ({ nickname, remember, ...app }: App & Guest) => Promise<string>;
 /**
  * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
  * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or the node refuses the renewal

@@ -1,11 +1,10 @@
 // @trunkline/rooms/client calls typed rooms from a browser or from Node. It imports nothing of a game's backend but types.
 
-import { connect as connectSession, userOf } from "@trunkline/client";
-import { guestTokens } from "@trunkline/client/guest";
+import { connect as connectSession } from "@trunkline/client";
+import { identify } from "@trunkline/client/identity";
 import { CallError, Refusal, isRefusal } from "../shared/errors.js";
 import { DEFAULT_APP, MAX_CALL, WINDOW } from "../shared/protocol.js";
 import { gameOf } from "./game.js";
-import { Identity } from "./identity.js";
 /** @import { App, RoomOptions } from "@trunkline/client" */
 /** @import { Link } from "./link.js" */
 
@@ -25,8 +24,6 @@ export { watchRoom } from "./store.js";
  * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first.
  * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number }} GameOptions
  */
-
-const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
 
 /**
  * Returns the nodes and the app of a game, with defaults for those that are missing. The default node is the one that has served the page,
@@ -57,38 +54,19 @@ function wholeURL(node) {
  * @returns {Promise<Game<Rooms>>}
  */
 export async function connect(options = {}) {
-  const { version, nickname, remember = "document" in globalThis, token: given } = options, address = locate(options);
+  const { version, remember = "document" in globalThis } = options, address = locate(options);
   const scope = `${address.nodes} ${address.app}`; // before `auto` extends its list
-  const source = given ?? guestTokens({ ...address, nickname, remember });
-  const first = typeof source === "string" ? source : await (given ? source(false) : logIn(source));
-  const identity = new Identity(userOf(first));
+  const identity = await identify({ ...options, ...address, remember });
 
   /** @param {string} name @returns {import("./link.js").Dial} */
   const dial = (name) => (link) => {
     const keep = 2 * WINDOW * MAX_CALL; // so that `send` never throws
-    const token = typeof source === "string" ? source : identity.guard(source);
+    const token = identity.tokenForRoom();
     const session = connectSession({ ...options, ...address, remember, token, keep, room: name, version: String(version ?? "") });
     forwardEvents(session, link, name);
     return session;
   };
   return gameOf({ identity, version, scope, dial });
-}
-
-/**
- * Logs in and returns the token. It retries with growing pauses while no node answers or the status is 429 or 5xx, and throws otherwise.
- * @param {import("./identity.js").TokenSource} source
- */
-async function logIn(source) {
-  for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
-    try {
-      return await source(false);
-    } catch (error) {
-      const { status = 503 } = /** @type {{ status?: number }} */ (error);
-      if (error instanceof TypeError || status < 500 && status !== 429) throw error;
-      if (pause === FIRST_PAUSE_MS) console.warn(`Trunkline: cannot log in, trying again: ${error}`);
-    }
-    await new Promise((resolve) => setTimeout(resolve, pause));
-  }
 }
 
 /** @param {ReturnType<typeof connectSession>} session @param {Link} link @param {string} name the room's */

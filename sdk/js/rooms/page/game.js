@@ -4,7 +4,7 @@
 import { nameOf } from "../shared/protocol.js";
 import { Link } from "./link.js";
 import { LinkPool } from "./pool.js";
-/** @import { Identity } from "./identity.js" */
+/** @import { Identity } from "@trunkline/client/identity" */
 /** @import { Dial, Expectation } from "./link.js" */
 
 /** Maps a kind's function, such as `game.match`, to the links that its hooks and stores share. @type {WeakMap<object, LinkPool>} */

@@ -14,6 +14,18 @@ export type Status = import("../shared/types.js").Status;
 export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & {
     version?: number;
 };
+/** @template Rooms @typedef {import("../shared/types.js").Game<Rooms>} Game */
+/** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
+/** @template R @typedef {import("../shared/types.js").RoomStore<R>} RoomStore */
+/** @template R @typedef {import("../shared/types.js").UsedRoom<R>} UsedRoom */
+/** @template R @typedef {import("../shared/types.js").View<R>} View */
+/** @template Shown @typedef {import("../shared/types.js").Snapshot<Shown>} Snapshot */
+/** @typedef {import("../shared/types.js").Status} Status */
+/**
+ * The options of `connect` in @trunkline/client, of which none is required. `remember` is true by default in a browser. `version` is the
+ * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first.
+ * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number }} GameOptions
+ */
 /**
  * Returns the nodes and the app of a game, with defaults for those that are missing. The default node is the one that has served the page,
  * or `trunkline dev` outside a browser. The default app is that of `trunkline dev`. In a browser, a node may be a path on the page's host.
@@ -23,7 +35,7 @@ export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | 
 export declare function locate({ nodes, app }?: Partial<App>): App;
 /**
  * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
- * It waits for as long as no node can be reached, and rejects if a node refuses the login.
+ * It waits for as long as no node can be reached, and rejects if a node refuses the login or the first call of `token` throws.
  * @template Rooms
  * @param {GameOptions} [options]
  * @returns {Promise<Game<Rooms>>}

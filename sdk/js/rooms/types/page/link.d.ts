@@ -38,8 +38,11 @@ export declare class Link {
     sync(): void;
     /** @param {string} text a message of the room */
     receive(text: string): void;
-    /** @param {boolean} isConnected @param {WaitReason | undefined} waiting */
-    noteConnection(isConnected: boolean, waiting: WaitReason | undefined): void;
+    /** @param {boolean} isConnected @param {WaitReason | undefined} waiting @param {{ code: number, reason: string }} [why] the connection closed */
+    noteConnection(isConnected: boolean, waiting: WaitReason | undefined, why?: {
+        code: number;
+        reason: string;
+    }): void;
     /**
      * Rejects the open calls and an unfinished join, and sets the status "closed" with the error, if any. Call it when the session has ended.
      * @param {number} code @param {string} reason

@@ -109,6 +109,10 @@ export declare const WINDOW = 64;
 export declare const REFUSED = 4600;
 /** The close code after which a page reconnects, or a post is retried. */
 export declare const TRY_LATER = 4100;
+/** The reason that goes with TRY_LATER when `join` threw after waiting for `create`. Released backends send this text. */
+export declare const JOIN_FAILED = "Try again";
+/** The close code for an exception on the backend, such as one in `join`. The client reconnects. */
+export declare const INTERNAL = 1011;
 /** Returns a room's name: "kind:id", or only the kind if the ID is empty. @param {string} kind @param {string} id */
 export declare function nameOf(kind: string, id: string): string;
 /** Encodes a use of a room's method as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */

@@ -110,8 +110,8 @@ export interface Snapshot<Shown = any> {
     /** The user's view. It is undefined until she has joined. */
     readonly state: Shown | undefined;
     readonly status: Status;
-    /** Why the room handles no calls just now, although the page is connected. It is "view-failed" while the user's view throws. */
-    readonly waiting: WaitReason | "view-failed" | undefined;
+    /** Why the room handles no calls just now. It is "view-failed" while the user's view throws, and "join-failed" while `join` or loading does. */
+    readonly waiting: WaitReason | "view-failed" | "join-failed" | undefined;
     /** Why the status is "closed", unless the page has closed the room itself. It is a `Refusal` if the room has turned the user away. */
     readonly error: Error | undefined;
 }
@@ -147,9 +147,9 @@ export interface Entrance<R> {
 export type Game<Rooms> = {
     readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? Kind : never]: Entrance<Instance<Rooms[Kind]>>;
 } & {
-    /** The user's ID. */
+    /** The ID of the user whose views all open rooms show. It can change only after `close`, or from "" at the first login. */
     readonly user: string;
-    /** Closes all rooms that these functions have joined. */
+    /** Closes all of the game's rooms, including those of hooks and stores. */
     close(): Promise<void>;
 };
 export {};

@@ -1,0 +1,81 @@
+// One login that several rooms share.
+
+import { guestTokens } from "./guest.js";
+import { userOf } from "./remember.js";
+/** @import { App } from "./api.js" */
+/** @import { RoomOptions } from "./client.js" */
+
+/** @typedef {string | ((renew: boolean) => string | Promise<string>)} TokenOption */
+
+const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
+
+/**
+ * Logs in once for several rooms. Without `token`, it logs in as a guest, renews that login, and waits for as long as no node can be
+ * reached. It rejects if a node refuses the login, or if the first call of `token` throws.
+ * @param {App & Pick<RoomOptions, "token" | "nickname" | "remember">} options
+ */
+export async function identify({ nodes, app, token, nickname, remember }) {
+  if (typeof token === "string") return new Identity(token, token);
+  if (token) return new Identity(token, await token(false));
+  const source = guestTokens({ nodes, app, nickname, remember });
+  return new Identity(source, await logIn(source));
+}
+
+/** The user whom some rooms act as. It keeps them from following a token to another user, as after a login in another tab. */
+export class Identity {
+  #source;
+  /** Whether `user` is fixed. Otherwise, the next token decides. */
+  #isBound;
+
+  /** Use `identify` instead. @param {TokenOption} source @param {string} first */
+  constructor(source, first) {
+    this.#source = source;
+    /** The user's ID, or "" if nobody is logged in yet. */
+    this.user = userOf(first);
+    this.#isBound = Boolean(this.user);
+  }
+
+  /** Lets later rooms belong to another user. Existing rooms keep theirs. */
+  release() {
+    this.#isBound = false;
+  }
+
+  /**
+   * Returns the `token` option for one new room. That room closes instead of presenting another user's token.
+   * @returns {TokenOption}
+   */
+  tokenForRoom() {
+    const source = this.#source;
+    if (typeof source === "string") return source;
+
+    let owner = this.#isBound ? this.user : "";
+    return async (renew) => {
+      const token = await source(renew), user = userOf(token);
+      if (!user) return token; // the room handles a logout, and the node an invalid token
+      owner ||= this.#bind(user);
+      if (user !== owner) throw Object.assign(new Error("The login has changed; reload to continue"), { status: 401 });
+      return token;
+    };
+  }
+
+  /** @param {string} user */
+  #bind(user) {
+    if (!this.#isBound) this.user = user;
+    this.#isBound = true;
+    return this.user;
+  }
+}
+
+/** Retries with exponential backoff while no node responds, or the status is 429 or 5xx. @param {(renew: boolean) => Promise<string>} source */
+async function logIn(source) {
+  for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
+    try {
+      return await source(false);
+    } catch (error) {
+      const { status = 503 } = /** @type {{ status?: number }} */ (error);
+      if (error instanceof TypeError || status < 500 && status !== 429) throw error;
+      if (pause === FIRST_PAUSE_MS) console.warn(`Trunkline: cannot log in, trying again: ${error}`);
+    }
+    await new Promise((resolve) => setTimeout(resolve, pause));
+  }
+}

@@ -1,0 +1,24 @@
+import type { App } from "./api.js";
+import type { RoomOptions } from "./client.js";
+export type TokenOption = string | ((renew: boolean) => string | Promise<string>);
+/**
+ * Logs in once for several rooms. Without `token`, it logs in as a guest, renews that login, and waits for as long as no node can be
+ * reached. It rejects if a node refuses the login, or if the first call of `token` throws.
+ * @param {App & Pick<RoomOptions, "token" | "nickname" | "remember">} options
+ */
+export declare function identify({ nodes, app, token, nickname, remember }: App & Pick<RoomOptions, "token" | "nickname" | "remember">): Promise<Identity>;
+/** The user whom some rooms act as. It keeps them from following a token to another user, as after a login in another tab. */
+export declare class Identity {
+    #private;
+    /** The user's ID, or "" if nobody is logged in yet. */
+    user: string;
+    /** Use `identify` instead. @param {TokenOption} source @param {string} first */
+    constructor(source: TokenOption, first: string);
+    /** Lets later rooms belong to another user. Existing rooms keep theirs. */
+    release(): void;
+    /**
+     * Returns the `token` option for one new room. That room closes instead of presenting another user's token.
+     * @returns {TokenOption}
+     */
+    tokenForRoom(): TokenOption;
+}
