@@ -289,9 +289,23 @@ func (c *Client) AddSecret(ctx context.Context, app string, req AddSecretRequest
 	return s, c.do(ctx, http.MethodPost, appPath(app)+"/secrets", nil, req, &s)
 }
 
-// RemoveSecret removes an app's secret by its fingerprint.
+// RemoveSecret removes an app's secret by its fingerprint, and disconnects the backends and agents that use it.
 func (c *Client) RemoveSecret(ctx context.Context, app, fingerprint string) error {
 	return c.do(ctx, http.MethodDelete, appPath(app)+"/secrets/"+url.PathEscape(fingerprint), nil, nil, nil)
+}
+
+// RevokeSecret is like RemoveSecret, and also reports how many backends and agents were disconnected.
+func (c *Client) RevokeSecret(ctx context.Context, app, fingerprint string) (RemovedSecret, error) {
+	removed := RemovedSecret{AppID: app, Fingerprint: fingerprint}
+	resp, err := c.send(ctx, http.MethodDelete, appPath(app)+"/secrets/"+url.PathEscape(fingerprint), url.Values{"report": {"true"}}, nil, 0)
+	if err != nil {
+		return RemovedSecret{}, err
+	}
+	if resp.StatusCode == http.StatusNoContent { // a node up to 0.7.0
+		return removed, c.decodeResponse(resp, nil)
+	}
+	err = c.decodeResponse(resp, &removed)
+	return removed, err
 }
 
 // DeleteApp deletes an app, including its secrets and rooms.

@@ -154,6 +154,16 @@ type AppSecret struct {
 	Fingerprint string `json:"fingerprint"`
 }
 
+// RemovedSecret is the response to DELETE /v1/apps/{app}/secrets/{fingerprint}?report=true.
+type RemovedSecret struct {
+	AppID       string `json:"appId"`
+	Fingerprint string `json:"removed"`
+	// Disconnected counts the backends and agents that used the secret. It is nil if the node is too old to disconnect them.
+	Disconnected *int `json:"disconnected,omitempty"`
+	// Unresponsive names the nodes that have not confirmed the removal. Disconnected omits their backends.
+	Unresponsive []string `json:"unresponsive,omitempty"`
+}
+
 // BackendList is the response to GET /v1/backends, which lists the backends of one app or of all apps.
 type BackendList struct {
 	Backends []Backend `json:"backends"`

@@ -100,3 +100,8 @@ type Demand = room.Demand
 
 // Demand returns, for each app, the numbers of this node's rooms, sessions and creates that wait for a backend. It omits apps without any.
 func (r *Router) Demand() map[wire.AppID]Demand { return r.rooms.Waiters.Demand() }
+
+// TakeRevoked returns how many tunnels this node has closed because an app's secret was removed, and resets that count.
+func (r *Router) TakeRevoked(app wire.AppID, secretHash [32]byte) int {
+	return r.owner.TakeRevoked(app, secretHash)
+}

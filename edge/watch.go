@@ -52,6 +52,8 @@ func (r *Router) applyChange(c *placement.Change) {
 	switch c.Kind {
 	case placement.NodesChanged:
 		r.bridge.NodesChanged()
+	case placement.AppChanged, placement.AppRemoved:
+		r.owner.CloseRevoked()
 	case placement.BackendChanged:
 		r.reconcileBackend(c.App, c.Backend)
 	case placement.BackendLeft:
@@ -90,9 +92,10 @@ func (r *Router) enforceBans(changes []placement.Change) {
 	}
 }
 
-// reconcileAll reconciles all peers, backends and rooms with the table, and disconnects banned users. The router calls it after falling too
-// far behind to replay the table's individual changes.
+// reconcileAll reconciles all peers, backends and rooms with the table, and disconnects banned users and revoked backends. The router calls
+// it after falling too far behind to replay the table's individual changes.
 func (r *Router) reconcileAll() {
+	r.owner.CloseRevoked()
 	r.bridge.NodesChanged()
 	for _, id := range r.owner.Backends() {
 		r.owner.Reconcile(id)

@@ -25,7 +25,7 @@ type appsCommand struct {
 	Set    appSetCommand    `cmd:"" help:"Change an app's settings."`
 	Secret struct {
 		Add    secretAddCommand    `cmd:"" help:"Add a secret to an app. Existing secrets stay valid."`
-		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint."`
+		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint, and disconnect its backends."`
 	} `cmd:"" help:"Rotate an app's secrets."`
 	AdoptStore adoptStoreCommand `cmd:"" help:"Give an app the store of one of its backends, and scan it for alarms. Rooms that this store lacks start empty."`
 	Route      routeCommand      `cmd:"" help:"Give an app its own host names, for unchanged clients and servers."`
@@ -225,9 +225,21 @@ type secretRemoveCommand struct {
 }
 
 func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
-	err := client.RemoveSecret(ctx, id, c.Fingerprint)
-	return c.printResult(w, map[string]string{"appId": id, "removed": c.Fingerprint}, err, func(t io.Writer) {
+	removed, err := client.RevokeSecret(ctx, id, c.Fingerprint)
+	switch {
+	case err != nil:
+		return err
+	case removed.Disconnected == nil:
+		w.warn("this node is too old to disconnect the secret's backends; restart or upgrade the nodes one at a time")
+	case len(removed.Unresponsive) > 0:
+		w.warn("no confirmation from " + strings.Join(removed.Unresponsive, ", ") + "; an unreachable node disconnects the secret's " +
+			"backends when it catches up, but a node up to version 0.7.0 needs a restart")
+	}
+	return c.print(w, removed, func(t io.Writer) {
 		writeRow(t, "removed", c.Fingerprint)
+		if removed.Disconnected != nil {
+			writeRow(t, fmt.Sprintf("disconnected %d of the app's backends and agents", *removed.Disconnected))
+		}
 	})
 }
 

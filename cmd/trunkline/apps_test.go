@@ -142,7 +142,9 @@ func TestRemovedAppSecretIsRejected(t *testing.T) {
 			t.Errorf("a secret of the app: status %d, want 404 for the user", status)
 		}
 	}
-	a.mustRun(t, "", "apps", "secret", "remove", created.ID, created.Secrets[0])
+	if out := a.mustRun(t, "", "apps", "secret", "remove", created.ID, created.Secrets[0]); !strings.Contains(out, "disconnected 0 ") {
+		t.Errorf("the output lacks the number of disconnected backends: %s", out)
+	}
 	if status := lookUpUser(created.Secret); status != http.StatusUnauthorized {
 		t.Errorf("the removed secret: status %d, want 401", status)
 	}

@@ -66,10 +66,10 @@ func (nativeTunnel) DriveRoom(h *HostedRoom, _ *room.Room, _ wire.Epoch, _ tunne
 	return nativeRoom{h}
 }
 
-func (n nativeTunnel) Ended(string) bool {
+func (n nativeTunnel) Ended(reason string) bool {
 	t := n.t
 	orderly := t.backend.shuttingDown.Load()
-	if t.env.Stopping.Load() || t.superseded.Load() {
+	if t.env.Stopping.Load() || t.superseded.Load() || reason == reasonRevoked {
 		return false
 	}
 

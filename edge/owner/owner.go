@@ -7,6 +7,7 @@
 // A node has one of each of these parts:
 //   - backendSet (backend_set.go) has the backends that have attached.
 //   - registrar (listen.go, register.go) accepts tunnels within their limits (tunnel_limits.go), and chooses their region (region.go).
+//     It closes them when their secret is removed (revoke.go).
 //   - graceKeeper (graces.go) ends a backend that does not return. For a silent one, it first waits for replacementSearch (silence.go).
 //   - rowKeeper (rows.go) confirms tentative rows, and removes unused ones.
 //   - [Creations] (creations.go) lets a new room wait until its backend has accepted it (create.go).
@@ -164,7 +165,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	o.backendSet = backendSet{env: e, newBackend: o.newBackend, byID: make(map[wire.BackendID]*backend)}
 	o.registrar = registrar{
 		env: e, deps: deps, backends: backends, protocolOf: o.ProtocolOf, newTunnel: o.newTunnel,
-		limits: newTunnelLimits(&e.Config), conns: make(map[tunnel.Tunnel]struct{}),
+		limits: newTunnelLimits(&e.Config), authenticatedConns: newAuthenticatedConns(e),
 	}
 	o.replacements = replacementSearch{env: e, rooms: rooms, deps: deps, backends: backends, traitsOf: o.TraitsOf}
 	o.graceKeeper = graceKeeper{env: e, deps: deps, backends: backends, replacements: &o.replacements, isRegistering: o.registrar.isRegistering}

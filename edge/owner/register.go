@@ -5,10 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
@@ -40,8 +37,7 @@ type registrar struct {
 	registering  ratelimit.Quota[Process]     // counts the registrations that are being committed
 	regions      regionMemory                 // the regions of recent backends, on any node
 
-	mu    sync.Mutex
-	conns map[tunnel.Tunnel]struct{} // guarded by mu; the connections within the limits, until their tunnel ends
+	authenticatedConns
 }
 
 // ServeTunnel authenticates and registers a backend, and serves its tunnel until the tunnel ends. It closes the connection and logs the
@@ -118,34 +114,16 @@ func (r *registrar) authenticate(reg *tunnel.Registration) (app wire.AppID, refu
 }
 
 func (r *registrar) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) (refusal string) {
-	untrack := r.trackConn(conn)
+	untrack := r.track(conn, credential{app, sha256.Sum256([]byte(reg.Secret))})
 	defer untrack()
 	p := Process{app, reg.BackendName, reg.Kind == tunnel.Native, reg.Incarnation}
 	t := r.newTunnel(p, reg, conn, remote)
 	refusal = r.register(ctx, p, reg, t)
 	if refusal == "" {
+		r.closeIfRevoked(conn) // authenticate may have read a table that lacked the secret's removal
 		t.run(ctx, reg.KeptRooms)
 	}
 	return refusal
-}
-
-// trackConn adds conn to the connections that the node notifies when draining and closes when stopping.
-func (r *registrar) trackConn(conn tunnel.Tunnel) (untrack func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.conns[conn] = struct{}{}
-	return func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		delete(r.conns, conn)
-	}
-}
-
-// Conns returns the open tunnel connections that have passed the checks of their secret and limits, including those still registering.
-func (r *registrar) Conns() []tunnel.Tunnel {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Collect(maps.Keys(r.conns))
 }
 
 // register commits the backend to the table, and binds t to it. It replaces a previous tunnel of the same process, and tries up to

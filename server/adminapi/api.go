@@ -161,6 +161,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 	a.apps = appHandler{
 		node: id, cluster: c, policy: policy, providers: s.Providers, tokens: s.Tokens, webhooks: s.Webhooks, scaling: s.Scaling, usage: s.Usage,
 		dev: a.node.Dev, devApp: a.node.DevApp, log: log, checkCluster: a.node.CheckCluster, clientURL: a.clientURL, signShare: a.Port.SignShare,
+		router: s.Router,
 	}
 	a.users = userHandler{
 		node: id, cluster: c, policy: policy, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,
@@ -189,6 +190,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodDryRun.Handler(a.rooms.checkLocal),
 		methodOverdue.Answer(a.rooms.listLocalOverdue),
 		methodUnloadedFailing.Answer(a.rooms.localUnloadedFailing),
+		methodRevoked.Handler(a.apps.countRevoked),
 		methodWebhookCounts.Answer(a.apps.countDeliveries),
 		methodLive.Answer(a.overview.reportLive),
 	)...)

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/scaling"
@@ -26,6 +27,7 @@ import (
 type appHandler struct {
 	node      string
 	cluster   *cluster.Node
+	router    *edge.Router
 	policy    apps.Policy
 	providers *auth.Providers
 	tokens    *auth.Tokens
@@ -223,7 +225,15 @@ func (h *appHandler) removeSecret(r *http.Request, id wire.AppID) (any, error) {
 	case len(a.Secrets) == 1:
 		return nil, admin.Refused.Errorf("cannot remove the app's last secret; add another one first, or delete the app")
 	}
-	return nil, appChangeError(h.cluster.RemoveSecret(r.Context(), id, fingerprint))
+	if err := h.cluster.RemoveSecret(r.Context(), id, fingerprint); err != nil {
+		return nil, appChangeError(err)
+	}
+
+	removed := h.confirmRemoval(r.Context(), id, fingerprint)
+	if r.URL.Query().Get("report") != "true" { // existing callers expect status 204
+		return nil, nil
+	}
+	return removed, nil
 }
 
 // getScaling serves an app's signal for autoscalers. It fails on a node without a lease, because an autoscaler should keep its backends

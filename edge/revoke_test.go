@@ -1,0 +1,87 @@
+package edge
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const nextSecret = "the next secret"
+
+// setSecrets replaces the secrets of the app whose first secret is secret.
+func (w *testNode) setSecrets(secrets ...string) {
+	app, _ := w.placer.table.App(wire.AppIDOf(secret))
+	set := &placement.SetApp{App: wire.AppIDOf(secret), Expect: app.Version}
+	for _, s := range secrets {
+		set.Secrets = append(set.Secrets, placement.SecretOf(s))
+	}
+	w.placer.apply(set)
+	synctest.Wait()
+}
+
+func (w *testNode) checkTunnels(t *testing.T, want int) {
+	t.Helper()
+	synctest.Wait()
+	if got := w.r.Tunnels(); got != want {
+		t.Errorf("%d tunnels are open, want %d", got, want)
+	}
+}
+
+func TestRemovedSecretClosesOnlyItsOwnTunnels(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		edge.setSecrets(secret, nextSecret)
+		owner.attachBackend(tunnel.Native, secret, "native")
+		owner.attachBackend(tunnel.Legacy, secret, "legacy")
+		owner.attachBackend(tunnel.Native, nextSecret, "rotated")
+		owner.attachBackend(tunnel.Native, "an unlisted app", "stranger")
+		edge.setSecrets(secret, nextSecret, "a third secret")
+		owner.checkTunnels(t, 4)
+
+		edge.setSecrets(nextSecret)
+		owner.checkTunnels(t, 2)
+		app := wire.AppIDOf(secret)
+		if first, again := owner.r.TakeRevoked(app, app), owner.r.TakeRevoked(app, app); first != 2 || again != 0 {
+			t.Errorf("counted %d and then %d revoked tunnels, want 2 and 0", first, again)
+		}
+		time.Sleep(time.Minute)
+		if left := edge.placer.table.Backends(app); len(left) != 1 || left[0].BackendName != "rotated" {
+			t.Errorf("the app has the backends %+v, want only the rotated one", left)
+		}
+	})
+}
+
+func TestLaggingNodeClosesTunnelsOfARemovedSecret(t *testing.T) {
+	for name, catchUp := range map[string]func(*testNode){
+		"by replication":    func(w *testNode) { w.placer.pauseReplication(false) },
+		"by a registration": func(w *testNode) { w.attachBackend(tunnel.Native, secret, "late") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+				w[0].setSecrets(secret, nextSecret)
+				w[1].attachBackend(tunnel.Native, secret, "early")
+				w[1].placer.pauseReplication(true)
+				w[0].setSecrets(nextSecret)
+				w[1].checkTunnels(t, 1)
+				catchUp(w[1])
+				w[1].checkTunnels(t, 0)
+			})
+		})
+	}
+}
+
+func TestRegistrationDoesNotOutliveItsDeletedApp(t *testing.T) {
+	withNode(t, func(c *Config) { c.OpenApps = false }, func(w *testNode) {
+		w.setSecrets(secret)
+		w.placer.registerDelay.Store(int64(time.Second))
+		w.attachBackend(tunnel.Native, secret, "slow")
+		w.checkTunnels(t, 1)
+		app, _ := w.placer.table.App(wire.AppIDOf(secret))
+		w.placer.apply(&placement.DeleteApp{App: app.ID, Expect: app.Version})
+		time.Sleep(2 * time.Second)
+		w.checkTunnels(t, 0)
+	})
+}
