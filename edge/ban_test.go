@@ -63,3 +63,28 @@ func TestBanRejectsAJoinThatWaitsForABackend(t *testing.T) {
 		checkBanned(t, <-result)
 	})
 }
+
+func TestBanSparesAServerWithThePlayersID(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		owner.attachBackend(tunnel.Native, secret, "s1")
+		joinAsServer := func() (*fakeOut, entrance.Session) {
+			out := &fakeOut{}
+			q := sdkJoin(secret, 7, "server", out)
+			q.Server, q.Client = true, wire.ClientID{}
+			session, refusal := edge.r.Join(edge.ctx, q)
+			if refusal != nil {
+				t.Fatalf("the server was refused: %+v", refusal)
+			}
+			return out, session
+		}
+		before, session := joinAsServer()
+		player := edge.join(secret, 7, "server")
+		owner.banForAMinute("server", "")
+		checkReceived(t, "the player", player.takeFrames(), "registered; closed 4403 User is banned; try again after 2000-01-01T00:01:00Z")
+		checkReceived(t, "the server", before.takeFrames(), "registered")
+		player.leave()
+		session.Leave(false)
+		_, session = joinAsServer()
+		session.Leave(false)
+	})
+}

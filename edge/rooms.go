@@ -25,12 +25,12 @@ func (r *Router) CheckBan(app wire.AppID, user string) error {
 	return nil
 }
 
-// Create creates a room and returns its ID once a backend has accepted the room. It refuses a banned user. If the app has no backend,
+// Create creates a room and returns its ID once a backend has accepted the room. It refuses a banned player. If the app has no backend,
 // Create waits up to Config.BackendWait for one to attach.
 //
 // Callers can test for the errors that [api.Rooms] lists.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
-	if err := r.CheckBan(q.App, q.User); err != nil {
+	if err := r.CheckBan(q.App, q.User); err != nil && !q.Server {
 		return 0, err
 	}
 	return r.creator.Create(ctx, &q)

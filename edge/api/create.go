@@ -30,7 +30,7 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 		return err
 	}
 
-	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, claims.User))
+	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, entrance.CallerKey(claims.User, claims.Server)))
 	defer memory.Release()
 	body, err := readBody(w, r, a.roomDataLimit(app), memory)
 	if err != nil {
@@ -100,7 +100,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 	}
 	q.Home = home
 
-	consumer := a.consumerOf(r, q.App, claims.User)
+	consumer := a.consumerOf(r, q.App, entrance.CallerKey(claims.User, claims.Server))
 	q.User = claims.User
 	q.Addr = clientAddr(r)
 	q.Server = claims.Server
@@ -131,7 +131,7 @@ func (a *API) createOnce(r *http.Request, claims entrance.Claims, memory *bodyMe
 		return run(r.Context())
 	}
 	result, replayed, err := a.keyedCreates.runOnce(r.Context(), consumer,
-		hashParts(q.App[:], []byte(q.User), []byte(key)),
+		hashParts(q.App[:], []byte(entrance.CallerKey(q.User, q.Server)), []byte(key)),
 		hashParts([]byte(kind), []byte(q.BackendVersion), []byte(q.Home), request),
 		a.deps.Clock(),
 		func() (createResult, error) {
@@ -183,7 +183,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 
 	limit := a.roomDataLimit(app)
 	limit.overhead = lobbyOverhead
-	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, claims.User))
+	memory := reserveBody(a.deps.Memory, w, r, a.consumerOf(r, app, entrance.CallerKey(claims.User, claims.Server)))
 	defer memory.Release()
 	body, err := readBody(w, r, limit, memory)
 	if err != nil {

@@ -307,7 +307,7 @@ func (a *Admission) Join(room Room, from netip.Addr, transport string) (JoinRequ
 	}
 	join := JoinRequest{
 		App: a.App, Room: room.id, RoomName: room.name,
-		User: a.User, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1,
+		User: a.User, Server: a.Server, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1,
 	}
 	if a.isForOneRoom() {
 		join.RoomRules = a.admitter.routesFor(&a.Claims).RoomRules

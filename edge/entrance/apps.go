@@ -24,7 +24,15 @@ type AppPlaces struct{ ofApp, ofUnlisted ratelimit.Place }
 // and address.
 func (l *AppLimits) ConsumerOf(q *JoinRequest) ratelimit.Consumer {
 	isListed := l.IsListed == nil || l.IsListed(q.App)
-	return ratelimit.AppConsumer(q.App, isListed).InRoom(uint64(q.Room)).AsUser(q.User).From(q.Addr)
+	return ratelimit.AppConsumer(q.App, isListed).InRoom(uint64(q.Room)).AsUser(CallerKey(q.User, q.Server)).From(q.Addr)
+}
+
+// CallerKey identifies a caller in per-user limits and caches, where an app's server must not share an entry with a player of the same ID.
+func CallerKey(user string, isServer bool) string {
+	if isServer {
+		return "\xff" + user // a token's user ID is valid UTF-8
+	}
+	return user
 }
 
 // Acquire counts a session or a request against its app's limit and, for an app that no operator has created, against the joint limit of

@@ -27,3 +27,10 @@ func TestOneUnlistedAppLeavesSessionsForOthers(t *testing.T) {
 		t.Error(refusal)
 	}
 }
+
+func TestServerAndPlayerOfOneIDHaveSeparateLimits(t *testing.T) {
+	var limits AppLimits
+	if limits.ConsumerOf(&JoinRequest{User: "server"}) == limits.ConsumerOf(&JoinRequest{User: "server", Server: true}) {
+		t.Error("a player named server counts against the servers' share")
+	}
+}

@@ -29,6 +29,7 @@ type JoinRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
 	User    string
+	Server  bool // as in Claims
 	Addr    netip.Addr
 	Native  bool          // whether the client uses the native protocol
 	Client  wire.ClientID // zero for legacy clients

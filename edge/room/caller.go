@@ -37,6 +37,7 @@ type caller struct {
 	room    *Room        // set at the start of the join, and never changed
 	output  Output       // the client's connection, as a Batch flushes it; safe for concurrent use
 	version namedVersion // safe for concurrent use
+	server  bool         // the caller is one of the app's servers; never changes
 
 	// The room's lock guards these fields.
 	channel     Channel           // nil until the caller has joined

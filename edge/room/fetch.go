@@ -45,7 +45,7 @@ func NewFetch(app wire.AppID, q *wire.FetchRequest) (*Fetch, *gateway.Problem) {
 	}
 
 	join := entrance.JoinRequest{
-		App: app, Room: target.ID(), RoomName: target.Name(), User: "server",
+		App: app, Room: target.ID(), RoomName: target.Name(), User: "server", Server: true,
 		Transport: wire.HTTPTransport, Fate: &delivery.Request{Idempotence: idempotenceOf(&head)},
 	}
 	return &Fetch{join: join, head: head, body: q.Body, MaxResponse: wire.MaxFetchBody}, nil

@@ -107,6 +107,7 @@ func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 		body.Version = []byte(wire.AgentControlVersion)
 	}
 
+	c.server = q.Server
 	c.version.text = q.BackendVersion
 	c.version.inQuery = q.VersionInQuery
 	c.Info = tunnel.Session{
@@ -143,7 +144,7 @@ func (g *Registry) joinRoom(ctx context.Context, c newcomer, q *entrance.JoinReq
 func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	g := r.registry
 	// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
-	if refusal := g.CheckBan(q.App, q.User); refusal != nil {
+	if refusal := c.checkBan(); refusal != nil {
 		return refusal
 	}
 

@@ -67,23 +67,30 @@ func (g *Registry) CheckBan(app wire.AppID, user string) *entrance.Refusal {
 	return &entrance.Refusal{Code: wire.CodeBanned, Reason: reason + "; try again after " + expires}
 }
 
+// checkBan returns the refusal for a banned player. Bans never apply to the app's servers, whose user ID a player may have too.
+func (c *caller) checkBan() *entrance.Refusal {
+	if c.server {
+		return nil
+	}
+	return c.room.registry.CheckBan(c.room.App, c.Info.User)
+}
+
 // CloseBanned closes the sessions and requests of banned users, and rejects their waiting joins. The caller must hold the room's lock.
 func (r *Room) CloseBanned() {
-	for user := range r.users {
-		why := r.registry.CheckBan(r.App, user)
-		for why != nil && r.users[user] != nil {
-			r.users[user].Close(why.Code, why.Reason)
+	for _, s := range slices.Backward(r.sessions) { // backward, because Close moves the last session into the gap
+		if why := s.checkBan(); why != nil {
+			s.Close(why.Code, why.Reason)
 		}
 	}
 
 	for _, q := range slices.Backward(r.requests) { // backward, because end moves the last request into the gap
-		if why := r.registry.CheckBan(r.App, q.Info.User); why != nil {
+		if why := q.checkBan(); why != nil {
 			q.end(why)
 		}
 	}
 
 	r.joining = slices.DeleteFunc(r.joining, func(s newcomer) bool {
-		why := r.registry.CheckBan(r.App, s.Info.User)
+		why := s.checkBan()
 		if why != nil {
 			s.closeReason = why
 			chans.Wake(s.wake)
