@@ -76,6 +76,7 @@ const (
 	labelIdle   = "idle"   // the client missed two pings
 	labelSlow   = "slow"   // the client read too slowly
 	labelMemory = "memory" // the memory budget evicted the client
+	labelClaims = "claims" // the client renewed its token with other claims
 	labelPanic  = "panic"
 	labelCustom = "own_code" // the backend used a custom close code
 )

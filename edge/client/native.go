@@ -128,7 +128,7 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	}
 
 	room, _ := admitted.FindRoom(c.room) // Decode has validated the name
-	c.expiry = newTokenExpiry(admitted.Expires, room.ID())
+	c.expiry = newTokenExpiry(&admitted.Claims, room.ID())
 	hs.requestRoom(admitted, room, "native")
 
 	r := &hs.request
@@ -198,16 +198,21 @@ func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
 }
 
 // refreshToken takes the client out of its event loop, verifies a new token, and replaces the session's expiry with that token's. The token
-// must be valid for the session's app, user and room. Otherwise refreshToken closes the connection and returns false.
+// must be valid for the session's app, user and room. Otherwise refreshToken closes the connection and returns false. It does the same
+// if the name or data has changed: a backend learns those only from a new connection, which every SDK then opens to resume its session.
 func (n *native) refreshToken(token []byte) bool {
 	c := n.c
 	c.pc.LeaveLoop()
-	expires, err := c.srv.admitter.VerifyRenewal(token, c.app, c.user, c.expiry.room)
+	claims, err := c.srv.admitter.VerifyRenewal(token, c.app, c.user, c.expiry.room)
 	if err != nil {
 		c.rejectToken(err)
 		return false
 	}
-	c.expiry.set(expires)
+	if claims.Name != c.name || hashData(claims.Data) != c.expiry.dataHash {
+		c.closeWithLabel(wire.CodeGoingAway, "The token's claims have changed; reconnect", labelClaims)
+		return false
+	}
+	c.expiry.set(claims.Expires)
 	return true
 }
 

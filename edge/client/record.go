@@ -182,6 +182,8 @@ func (c *client) cause() Cause {
 	switch {
 	case closed.label == labelClient:
 		return Cause{code, "The client left", FaultNone, ""}
+	case closed.label == labelClaims:
+		return Cause{code, reason, FaultNone, ""}
 	case closed.label == labelIdle:
 		return Cause{code, reason, FaultNetwork, adviceNetwork}
 	case closed.kicked && code != wire.CodeTooBig: // an owner node also kicks the sender of an oversized message

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"hash/maphash"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/request"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -86,6 +88,7 @@ func (s *Server) sweep(now time.Time) {
 // room's host, it has the login whose end closes the session instead.
 type tokenExpiry struct {
 	room         wire.RoomID  // the session's room, which a new token must allow; never changes
+	dataHash     uint64       // of the data that the backend has got; never changes
 	expires      atomic.Int64 // Unix milliseconds, 0 for never
 	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
 	readerWaited atomic.Bool  // the reader was blocked since the last sweep
@@ -93,11 +96,16 @@ type tokenExpiry struct {
 	login *request.Login // replaces the other fields for a browser at a room's host; never changes
 }
 
-func newTokenExpiry(expires time.Time, room wire.RoomID) *tokenExpiry {
-	t := &tokenExpiry{room: room}
-	t.set(expires)
+func newTokenExpiry(claims *entrance.Claims, room wire.RoomID) *tokenExpiry {
+	t := &tokenExpiry{room: room, dataHash: hashData(claims.Data)}
+	t.set(claims.Expires)
 	return t
 }
+
+var dataSeed = maphash.MakeSeed()
+
+// hashData lets a session detect a change of its token's data without keeping a copy.
+func hashData(data []byte) uint64 { return maphash.Bytes(dataSeed, data) }
 
 func (t *tokenExpiry) set(expires time.Time) {
 	if expires.IsZero() {

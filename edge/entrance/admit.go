@@ -171,20 +171,20 @@ func (a *Admitter) VerifyCached(cache *TokenCache, token string) (Claims, error)
 	return claims, err
 }
 
-// VerifyRenewal verifies a token that extends a session, and returns its expiry. It fails unless the token is valid for the session's app,
+// VerifyRenewal verifies a token that extends a session, and returns its claims. It fails unless the token is valid for the session's app,
 // user and room. It also fails if the token is for all rooms while the app requires tokens for a single room.
-func (a *Admitter) VerifyRenewal(token []byte, app wire.AppID, user string, room wire.RoomID) (expires time.Time, err error) {
+func (a *Admitter) VerifyRenewal(token []byte, app wire.AppID, user string, room wire.RoomID) (Claims, error) {
 	claims, err := a.Auth.Verify(token)
 	if err != nil {
-		return time.Time{}, err
+		return Claims{}, err
 	}
 	if claims.App != app || claims.User != user || !claims.allowsRoom(room) {
-		return time.Time{}, errOtherSession
+		return Claims{}, errOtherSession
 	}
 	if a.lacksRoom(&claims) {
-		return time.Time{}, TokenError(reasonAllRooms)
+		return Claims{}, TokenError(reasonAllRooms)
 	}
-	return claims.Expires, nil
+	return claims, nil
 }
 
 // CheckApp returns an error unless the token is for the app that the client's URL, host or first message has named.

@@ -177,9 +177,9 @@ func TestRenewalKeepsAppUserAndRoom(t *testing.T) {
 		{Claims{App: app, User: "bob"}, errOtherSession},
 		{Claims{App: otherApp, User: "ann"}, errOtherSession},
 	} {
-		expires, err := newAdmitter(tokens{"t": c.claims}).VerifyRenewal([]byte("t"), app, "ann", room)
-		if !errors.Is(err, c.want) || !expires.Equal(c.claims.Expires) {
-			t.Errorf("%+v: got %v and %v", c.claims, expires, err)
+		renewed, err := newAdmitter(tokens{"t": c.claims}).VerifyRenewal([]byte("t"), app, "ann", room)
+		if !errors.Is(err, c.want) || !renewed.Expires.Equal(c.claims.Expires) {
+			t.Errorf("%+v: got %v and %v", c.claims, renewed.Expires, err)
 		}
 	}
 }
