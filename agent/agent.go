@@ -19,6 +19,7 @@
 package agent
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -115,6 +116,8 @@ func New(cfg Config) (*Agent, error) {
 		Request: a.request,
 		Moving:  a.prepareMove,
 		Gone:    closeRoom,
+
+		Reconnect: closeIfClaimsChanged,
 	})
 	if err != nil {
 		return nil, err
@@ -223,6 +226,14 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	return nil
 }
 
+// closeIfClaimsChanged makes a client start a new session if it has resumed with another name or data. The server gets those as headers,
+// so only a new connection can replace them.
+func closeIfClaimsChanged(_ *sdk.Room, s *sdk.Session) {
+	if before, now := s.Data.(*relay).caller, s.Info(); now.Name != before.Name || !bytes.Equal(now.Data, before.Data) {
+		_ = s.Close(wire.CodeRestart, "The token's claims have changed; reconnect") // fails only if the session has ended
+	}
+}
+
 // refuseJoin handles a session that is refused a process, and stops counting it as a user of the room. If the agent is stopping, it tries
 // to release the room, so that another agent takes it with the session. It returns nil after a release, and otherwise err, for Join.
 func (a *Agent) refuseJoin(room *sdk.Room, err error) error {
@@ -245,7 +256,7 @@ func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
 	r := &relay{
 		agent: a, session: s, url: target, header: http.Header{}, queue: newQueue(a.queueBudget), left: make(chan struct{}),
 		responded: make(chan struct{}, 1), keepAlives: make(chan message, 1), reconnects: a.cfg.Reconnect, engineIO: a.engineIO,
-		usesMarker: isPlain, usesControl: isPlain && info.Version == wire.AgentControlVersion,
+		usesMarker: isPlain, usesControl: isPlain && info.Version == wire.AgentControlVersion, caller: info,
 	}
 
 	if req := s.Request(); req != nil {

@@ -55,6 +55,7 @@ type relay struct {
 	// These fields are constant once run has begun: the session, and the settings for its connections to the server.
 	agent       *Agent
 	session     *sdk.Session
+	caller      sdk.Info    // as described in header
 	roomServer  roomServer  // the result of servers.enter
 	host        string      // the client's header Host, or empty at /agent/
 	header      http.Header // of each upgrade at the server

@@ -30,6 +30,7 @@ type Handlers struct {
 	// a few seconds. Reconnect or Leave follows. It also precedes the Reconnect of a client that may have had a gap.
 	Disconnect func(r *Room, session *Session)
 	// Reconnect is called when the client is back after Disconnect. If [Session.HadGap] is true, send it the room's state, as in Join.
+	// Both also run when a new token changes the name or data in [Session.Info].
 	Reconnect func(r *Room, session *Session)
 	// Rejoined is called once after Load, when all users who were connected at the room's last commit have joined again, and at the
 	// latest after BackendConfig.RejoinWait. Without a Store, it always waits that long. Use it to free the seats of all others.

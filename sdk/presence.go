@@ -17,6 +17,7 @@ type presence struct {
 	connected atomic.Bool // from Join or Reconnect until Disconnect or Leave; only the room's worker changes it
 	gapDue    atomic.Bool // the client may have had a gap that Reconnect has not been told of
 	hadGap    atomic.Bool // the value of gapDue before the latest Reconnect
+	newClaims atomic.Bool // the client has resumed with another name or data, and Reconnect has not run since
 }
 
 // Connected reports whether the session's client has a connection. It is true from Handlers.Join or Handlers.Reconnect until
@@ -48,7 +49,8 @@ func (s *Session) disconnect() {
 
 func (s *Session) reconnect() {
 	gap := s.presence.gapDue.Swap(false)
-	if gap {
+	newClaims := s.presence.newClaims.Swap(false)
+	if gap || newClaims {
 		s.disconnect() // Reconnect always follows Disconnect
 	}
 	changed := s.setConnected(true)

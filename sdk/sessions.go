@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"bytes"
 	"maps"
 	"sync/atomic"
 	"time"
@@ -147,6 +148,10 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 			s.sent.Renumber()
 		}
 		r.sessions.add(s)
+	}
+	var before wire.JoinBody
+	if s.joinBody != nil && before.Decode(s.joinBody) == nil && (!bytes.Equal(before.Name, body.Name) || !bytes.Equal(before.Data, body.Data)) {
+		s.presence.newClaims.Store(true)
 	}
 	s.joinBody = o.Join
 	r.name.offer(name)

@@ -43,7 +43,8 @@ func (s *scenario) runNode(words []string) {
 		s.roundTrip()
 	case "join", "rejoin":
 		s.clients[name] = n.addChannel(&channel{name: name})
-		open := s.open(s.clients[name], name, max(number, 1), wire.JoinBody{Room: []byte(options(words)["room"]), Transport: []byte("tcp")})
+		opts := options(words)
+		open := s.open(s.clients[name], name, max(number, 1), wire.JoinBody{Room: []byte(opts["room"]), Data: []byte(opts["data"]), Transport: []byte("tcp")})
 		if verb == "rejoin" {
 			open.Flags = wire.Resumed
 		}

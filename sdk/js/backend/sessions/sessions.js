@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { BROADCAST, EXCEPT, RESUMED, UNRELIABLE } from "../codec.js";
 import { HANDLED, SEQUENCE, SILENT } from "../tunnel/bodies.js";
 import { CloseError } from "../checks.js";
@@ -92,6 +93,7 @@ export class RoomSessions {
       if (resumed) session.sent.renumber();
       else session.upgrade = head?.acceptUpgrade();
     }
+    const hasNewClaims = session.api.name !== userName || !isDeepStrictEqual(session.api.info.data, info.data);
     Object.assign(session.api, { name: userName, info });
     if (resumed) session.resumedAt = performance.now();
     if (!head?.anonymous) this.#room.expiry.expectSession();
@@ -115,18 +117,18 @@ export class RoomSessions {
       return this.#room.enqueue(channel.joinTask);
     }
     channel.accept();
-    this.queueReconnect(channel);
+    this.queueReconnect(channel, hasNewClaims);
   }
 
   /**
-   * Queues a task that calls the handler `reconnect` for a session that was disconnected. After a gap, it calls `disconnect` first if the
-   * session still counts as connected.
+   * Queues a task that calls the handler `reconnect` for a session that was disconnected. After a gap or a change of the token's name or
+   * data, it calls `disconnect` first if the session still counts as connected.
    * @param {Channel} channel
    */
-  queueReconnect(channel) {
+  queueReconnect(channel, hasNewClaims = false) {
     const { session } = channel;
     this.#room.enqueue(async () => {
-      if (session.gap && this.#isCurrent(channel)) await this.#setConnected(session, false); // `reconnect` always follows `disconnect`
+      if ((session.gap || hasNewClaims) && this.#isCurrent(channel)) await this.#setConnected(session, false); // `reconnect` always follows `disconnect`
       if (this.#isCurrent(channel)) await this.#setConnected(session, true);
     });
   }
