@@ -55,7 +55,7 @@ func (c clientRouter) Create(ctx context.Context, q entrance.CreateRequest) (wir
 	case errors.Is(err, api.ErrTooBig):
 		return 0, &entrance.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
 	case errors.As(err, new(api.KindError)):
-		return 0, &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: err.Error()}
+		return 0, &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: err.Error(), ByBackend: true}
 	case errors.As(err, new(api.BanError)):
 		return 0, &entrance.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
 	}

@@ -109,7 +109,11 @@ func (c *client) rejectMessage(code wire.Code, limit int) {
 }
 
 // refuse closes the connection with the code and reason of a refused admission.
-func (c *client) refuse(why *entrance.Refusal) { c.Close(why.Code, why.Reason) }
+func (c *client) refuse(why *entrance.Refusal) {
+	details := newCloseDetails(why.Code, why.Reason)
+	details.kicked = why.ByBackend
+	c.close(details)
+}
 
 func (c *client) rejectToken(err error) { c.refuse(entrance.RefuseToken(err)) }
 

@@ -129,9 +129,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 		c.ahead.stop()
 	}
 	if refusal != nil {
-		details := newCloseDetails(refusal.Code, refusal.Reason)
-		details.kicked = refusal.ByBackend
-		c.close(details)
+		c.refuse(refusal)
 		return false
 	}
 

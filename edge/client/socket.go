@@ -56,7 +56,7 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain entrance.JoinRequest
 	}
 
 	if f.Why.Code == wire.CodeUnhandled || f.Why.Code == wire.CodeNoRequests {
-		return nil, &entrance.Refusal{Code: wire.CodeTryLater, Reason: f.Message()}
+		return nil, &entrance.Refusal{Code: wire.CodeTryLater, Reason: f.Message(), ByBackend: f.Why.ByBackend}
 	}
 	if p.atAgent && f.Why.ByBackend {
 		p.t.keepExactClose(f.Why.Code, f.Why.Reason)

@@ -191,7 +191,7 @@ func (p *agentPeer) kickReason(code wire.Code, reason string) string {
 // backend refuses its request head with wire.CodeUnhandled or wire.CodeNoRequests, the code becomes wire.CodeRestart.
 func (p *agentPeer) endingOfUpgraded(why *entrance.Refusal) *entrance.Refusal {
 	if !p.isUpgrading() && (why.Code == wire.CodeUnhandled || why.Code == wire.CodeNoRequests) {
-		return &entrance.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
+		return &entrance.Refusal{Code: wire.CodeRestart, Reason: why.Reason, ByBackend: why.ByBackend}
 	}
 	return why
 }

@@ -23,7 +23,7 @@ func (d Denial) refuse(caller *tunnel.Session) *entrance.Refusal {
 	if caller.Kind.IsFromNode() || d.OnlyByID && IsByName(caller) {
 		return nil
 	}
-	return &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: cmp.Or(d.Reason, wire.CodeRoomNotFound.Reason())}
+	return &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: cmp.Or(d.Reason, wire.CodeRoomNotFound.Reason()), ByBackend: d.Reason != ""}
 }
 
 // IsByName reports whether a caller has asked for its room by a name.

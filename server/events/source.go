@@ -26,6 +26,9 @@ type Source struct {
 	IsLeader       func() bool
 }
 
+// ReasonByBackend replaces a close reason that a backend has written, which may be game data.
+const ReasonByBackend = "Closed by the backend"
+
 var tableKinds = map[placement.EventKind]string{
 	placement.Assigned:        admin.EventRoomAssigned,
 	placement.Unassigned:      admin.EventRoomUnassigned,
@@ -170,7 +173,7 @@ func (s *Source) Disconnected(d client.Disconnect) {
 	e.Fault = string(d.Fault)
 	e.LossPercent = 100 * d.Loss
 	if d.ByBackend { // the backend's own text may be game data
-		e.Reason = "Closed by the backend"
+		e.Reason = ReasonByBackend
 		if d.Fault != client.FaultBackend {
 			e.Reason = d.Code.Reason()
 		}

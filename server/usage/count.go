@@ -222,11 +222,11 @@ func (a *app) count(e *events.Event, hash uint64) {
 		a.addPlayer(e.Transport)
 		a.addJoinTime(e.Transport, e.Join)
 	case admin.EventLeft, admin.EventDisconnected:
-		t.add("ends", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
+		t.add("ends", 1, "transport", e.Transport, "reason", reasonLabel(e), "fault", e.Fault)
 		a.raisePlayers(e.Transport)
 		a.players[e.Transport] = max(a.players[e.Transport], 1) - 1
 	case admin.EventRefused:
-		t.add("refusals", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
+		t.add("refusals", 1, "transport", e.Transport, "reason", reasonLabel(e), "fault", e.Fault)
 	case admin.EventMoved:
 		t.add("moves", 1, "backend", e.Previous)
 		fallthrough

@@ -187,7 +187,7 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 		for r := range t.records(app, q.step.kind, nanosOf(q.from), max(nanosOf(q.to), 1)-1) {
 			err := decodeTotals(r.Data, func(from source, key seriesKey, c cells) {
 				if found[key.metric] != nil && key.by == by {
-					l := found.of(q, key.metric, cmp.Or(key.label, from.label(q.by)))
+					l := found.of(q, key.metric, cmp.Or(key.withoutFreeText().label, from.label(q.by)))
 					l[q.index(r.At)].merge(key.metric, c)
 					l[q.count].merge(key.metric, c)
 				}

@@ -121,6 +121,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 
 	r.report(r.flush(flushTotals))
 	r.report(r.store.expire(r.cfg.Now()))
+	r.report(r.store.scrub())
 	loops.Wait()
 	return r.close(context.WithoutCancel(ctx))
 }

@@ -256,6 +256,9 @@ func (s *store) accept(t tx, r record) error {
 	}
 
 	r.Data = t.filter(r)
+	if r.Origin != s.origin && slices.ContainsFunc(steps, func(s step) bool { return s.kind == r.Kind }) {
+		r.Data = scrubTotals(r.Data) // the peer may run an earlier release
+	}
 	return t.put(r)
 }
 
