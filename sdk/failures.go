@@ -205,7 +205,7 @@ func (p *caughtPanic) log(env *roomEnv, handler string) {
 }
 
 var transientErrors = []error{
-	errPanic, ErrDetached, ErrGone, context.Canceled, context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF, driver.ErrBadConn,
+	errPanic, errSavedState, ErrDetached, ErrGone, context.Canceled, context.DeadlineExceeded, io.EOF, io.ErrUnexpectedEOF, driver.ErrBadConn,
 }
 
 // databaseError is an error that a database server has sent, as pgx and lib/pq return it.

@@ -14,14 +14,15 @@ type Handlers struct {
 	// valid during the call. If NewRoom returns an error, the room is offered to another backend.
 	NewRoom func(r *Room, user string, data []byte) error
 	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
-	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by
-	// default with code 4000. After a panic, a timeout, an error of the network or the system, or an SQL database's outage, another
-	// backend tries the room first, and the code is 1011. Return a *CloseError with that code for any other transient failure.
-	// Only a *CloseError refuses the room's posts too. If Load is nil, NewRoom is called with an empty user and no data.
+	// to a room that was never created, such as "lobby". If [Room.Saved] is empty, an error means that the room does
+	// not exist, and its clients are disconnected with code 4000. If the room has saved state, another backend tries it first, and
+	// the code is 1011. The same follows a panic, a timeout, a network or system error, or an SQL database's outage. Return a
+	// *CloseError to choose the code. Only a *CloseError refuses the room's posts too.
+	// If Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
 	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during
-	// Join. Returning an error closes the session. Return a *CloseError to choose the code and reason. After a node failure,
-	// a user may rejoin a few seconds before Leave is called for the old session.
+	// Join. An error is logged, and closes the session with its text. Return a *CloseError to choose the code and reason instead.
+	// After a node failure, a user may rejoin a few seconds before Leave is called for the old session.
 	Join func(r *Room, session *Session) error
 	// Leave is called when a session ends, once for each Join that returned nil. If the whole room leaves this backend, Gone
 	// is called instead. An SDK client that loses its connection has BackendConfig.RejoinWait to resume the session.

@@ -3,6 +3,7 @@ package sdk
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -67,6 +68,8 @@ func (r *Room) mayBlockKind() bool {
 var (
 	errLeft      = errors.New("the room has left the backend before it was ready")
 	errOnlyKnown = errors.New("a deleted room has only got posts that it has handled before")
+	// errSavedState marks an error of Load that cannot mean "no such room", because the store has the room's state.
+	errSavedState = errors.New("load the saved state")
 )
 
 // initialize starts the room for an evNew or evLoad event, and then accepts or refuses it at the node. It releases the room instead if
@@ -219,6 +222,7 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 		return errLeft
 	}
 
+	hasSavedState := loading && len(r.commits.Saved()) > 0
 	r.life.unborn = !loading && r.commits.Saved() == nil
 	r.failures.streaks = r.b.streaks.take(r.id)
 	err := r.failures.callWithoutRecovery(handler, func() error {
@@ -233,6 +237,9 @@ func (r *Room) runFirstHandler(loading bool, user string, data []byte) error {
 
 	_, intended := errors.AsType[*CloseError](err)
 	isFailure := err != nil && !intended
+	if isFailure && hasSavedState && !isTransient(err) {
+		err = fmt.Errorf("%w: %w", errSavedState, err)
+	}
 	if isFailure && (loading || isTransient(err)) {
 		r.trace.reportFailure(handler)
 	}

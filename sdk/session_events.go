@@ -182,6 +182,9 @@ func (s *Session) reject(err error) {
 	case errors.Is(err, errContinued):
 		_ = s.Close(wire.CodeInternal, "")
 	default:
+		if _, isDecision := errors.AsType[*CloseError](err); !isDecision {
+			s.room.b.warnings.Warn("Join has returned an error", s.room.logArgs("user", s.User(), "err", err)...)
+		}
 		_ = s.Close(closeStatus(err, wire.CodePolicy, err.Error()))
 	}
 }
