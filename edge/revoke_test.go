@@ -1,6 +1,8 @@
 package edge
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,5 +85,24 @@ func TestRegistrationDoesNotOutliveItsDeletedApp(t *testing.T) {
 		w.placer.apply(&placement.DeleteApp{App: app.ID, Expect: app.Version})
 		time.Sleep(2 * time.Second)
 		w.checkTunnels(t, 0)
+	})
+}
+
+func TestRemovedSecretIsNotACrash(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.setSecrets(secret)
+		backend := w.attachBackend(tunnel.Native, secret, "first")
+		ann := w.join(secret, 7, "ann")
+		ann.send("unacknowledged")
+		for i := range 6 { // more than the crashes after which a message is dropped
+			next := fmt.Sprint("secret ", i)
+			w.setSecrets(next)
+			backend = w.attachBackend(tunnel.Native, next, next)
+			time.Sleep(3 * time.Second)
+		}
+		if frames := backend.takeFrames(); !strings.Contains(frames, "unacknowledged") {
+			t.Errorf("the last backend got %q, want the message", frames)
+		}
+		ann.leave()
 	})
 }

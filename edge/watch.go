@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +29,9 @@ func (r *Router) watch(ctx context.Context) {
 		if !complete {
 			r.env.CallWithRecover(r.reconcileAll)
 		}
+		if slices.ContainsFunc(changes, mayRemoveSecret) {
+			r.env.CallWithRecover(r.owner.CloseRevoked)
+		}
 		for i := range changes {
 			r.env.CallWithRecover(func() { r.applyChange(&changes[i]) })
 			latest = max(latest, changes[i].Index)
@@ -48,12 +52,14 @@ func (r *Router) watch(ctx context.Context) {
 	}
 }
 
+func mayRemoveSecret(c placement.Change) bool {
+	return c.Kind == placement.AppChanged || c.Kind == placement.AppRemoved
+}
+
 func (r *Router) applyChange(c *placement.Change) {
 	switch c.Kind {
 	case placement.NodesChanged:
 		r.bridge.NodesChanged()
-	case placement.AppChanged, placement.AppRemoved:
-		r.owner.CloseRevoked()
 	case placement.BackendChanged:
 		r.reconcileBackend(c.App, c.Backend)
 	case placement.BackendLeft:
