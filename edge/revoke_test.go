@@ -89,10 +89,11 @@ func TestRegistrationDoesNotOutliveItsDeletedApp(t *testing.T) {
 }
 
 func TestRemovedSecretIsNotACrash(t *testing.T) {
-	withNode(t, nil, func(w *testNode) {
+	onOneAndTwoNodes(t, func(t *testing.T, w, edge *testNode) {
+		w.placer.apply(&placement.RaiseLevel{Level: placement.MaxLevel}) // lets nodes exchange crash reports
 		w.setSecrets(secret)
 		backend := w.attachBackend(tunnel.Native, secret, "first")
-		ann := w.join(secret, 7, "ann")
+		ann := edge.join(secret, 7, "ann")
 		ann.send("unacknowledged")
 		for i := range 6 { // more than the crashes after which a message is dropped
 			next := fmt.Sprint("secret ", i)
@@ -101,7 +102,7 @@ func TestRemovedSecretIsNotACrash(t *testing.T) {
 			time.Sleep(3 * time.Second)
 		}
 		if frames := backend.takeFrames(); !strings.Contains(frames, "unacknowledged") {
-			t.Errorf("the last backend got %q, want the message", frames)
+			t.Errorf("the last backend got %q and the client %q, want the message at the backend", frames, ann.takeFrames())
 		}
 		ann.leave()
 	})

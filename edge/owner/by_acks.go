@@ -95,7 +95,11 @@ func (x *byAcks) report(wasTraced bool, open func() []room.InFlight) {
 	if !wasTraced && !x.isolator.GaveUp() && !c.env.Config.NameCrashesOnly {
 		report = x.takeUnacknowledged(open)
 	}
+	x.announce(report)
+}
 
+func (x *byAcks) announce(report []room.InFlight) {
+	c := x.conn
 	x.log.Add(c.process.App, c.Backend, report)
 	x.deps.Remote.AnnounceInFlight(c.process.App, c.Backend, report)
 }

@@ -69,7 +69,11 @@ func (nativeTunnel) DriveRoom(h *HostedRoom, _ *room.Room, _ wire.Epoch, _ tunne
 func (n nativeTunnel) Ended(reason string) bool {
 	t := n.t
 	orderly := t.backend.shuttingDown.Load()
-	if t.env.Stopping.Load() || t.superseded.Load() || reason == reasonRevoked {
+	if t.env.Stopping.Load() || t.superseded.Load() {
+		return false
+	}
+	if reason == reasonRevoked {
+		t.env.CallWithRecover(func() { t.byAcks.announce(nil) }) // without a report, the clients' nodes would count a crash
 		return false
 	}
 
