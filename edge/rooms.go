@@ -25,12 +25,12 @@ func (r *Router) CheckBan(app wire.AppID, user string) error {
 	return nil
 }
 
-// Create creates a room and returns its ID once a backend has accepted the room. It refuses a banned user. If the app has no backend,
+// Create creates a room and returns its ID once a backend has accepted the room. It refuses a banned player. If the app has no backend,
 // Create waits up to Config.BackendWait for one to attach.
 //
 // Callers can test for the errors that [api.Rooms] lists.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
-	if err := r.CheckBan(q.App, q.User); err != nil {
+	if err := r.CheckBan(q.App, q.User); err != nil && !q.Server {
 		return 0, err
 	}
 	return r.creator.Create(ctx, &q)
@@ -55,7 +55,7 @@ func (c clientRouter) Create(ctx context.Context, q entrance.CreateRequest) (wir
 	case errors.Is(err, api.ErrTooBig):
 		return 0, &entrance.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
 	case errors.As(err, new(api.KindError)):
-		return 0, &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: err.Error()}
+		return 0, &entrance.Refusal{Code: wire.CodeRoomNotFound, Reason: err.Error(), ByBackend: true}
 	case errors.As(err, new(api.BanError)):
 		return 0, &entrance.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
 	}

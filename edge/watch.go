@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +29,9 @@ func (r *Router) watch(ctx context.Context) {
 		if !complete {
 			r.env.CallWithRecover(r.reconcileAll)
 		}
+		if slices.ContainsFunc(changes, mayRemoveSecret) {
+			r.env.CallWithRecover(r.owner.CloseRevoked)
+		}
 		for i := range changes {
 			r.env.CallWithRecover(func() { r.applyChange(&changes[i]) })
 			latest = max(latest, changes[i].Index)
@@ -46,6 +50,10 @@ func (r *Router) watch(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func mayRemoveSecret(c placement.Change) bool {
+	return c.Kind == placement.AppChanged || c.Kind == placement.AppRemoved
 }
 
 func (r *Router) applyChange(c *placement.Change) {
@@ -90,9 +98,10 @@ func (r *Router) enforceBans(changes []placement.Change) {
 	}
 }
 
-// reconcileAll reconciles all peers, backends and rooms with the table, and disconnects banned users. The router calls it after falling too
-// far behind to replay the table's individual changes.
+// reconcileAll reconciles all peers, backends and rooms with the table, and disconnects banned users and revoked backends. The router calls
+// it after falling too far behind to replay the table's individual changes.
 func (r *Router) reconcileAll() {
+	r.owner.CloseRevoked()
 	r.bridge.NodesChanged()
 	for _, id := range r.owner.Backends() {
 		r.owner.Reconcile(id)
