@@ -53,7 +53,7 @@ func (c *Case) TryAt(upSince time.Time) time.Time {
 // tick or a save is too common for that.
 func (r *Record) Postpones(c Call) bool {
 	isLoadOrAlarm := r.Suspect.isRepeated() && !r.Suspect.hasSource()
-	return r.Crashes > 1 || r.HasSuspect() && (isLoadOrAlarm || c == r.Suspect)
+	return r.Crashes > 1 || r.HasSuspect() && (isLoadOrAlarm || c.repeats(r.Suspect))
 }
 
 // PostponesMessages reports whether a sender's messages must wait until Case.TryAt, because one of them is the room's suspect call.

@@ -194,15 +194,21 @@ func (r *roomAtCrash) isDoubtful(now time.Time) bool {
 	return r.suspects(r.call) || (r.Crashes > 1 || r.HasFatalCall() || hasJustWaited) && r.call.isRepeated()
 }
 
-// failTry counts a crash during the next run of the room's suspect against the room, and marks the running call as fatal. If that call is
-// a message, join or request other than the suspect, no earlier crash points to it. Only its handler is then recorded as fatal, which
-// quarantines the room.
+// failTry counts a crash during the next run of the room's suspect against the room, and marks the running call as fatal. If a request's
+// endpoint has crashed a backend with other arguments too, the whole endpoint is fatal. For any other message, join or request that is not
+// the suspect, only the handler is recorded as fatal, which quarantines the room.
 func (r *roomAtCrash) failTry(end End) {
+	isVariant := func(earlier Call) bool { return r.call.sharesEndpoint(earlier) && r.call != earlier }
 	fatal := r.call
-	if !r.suspects(fatal) && fatal.hasSource() {
+	if isVariant(r.Suspect) || slices.ContainsFunc(r.Fatal[:], isVariant) {
+		fatal.Index = 0
+	} else if !r.suspects(fatal) && fatal.hasSource() {
 		fatal = Call{Handler: fatal.Handler}
 	}
 	r.suspect(0, end, r.hasBlocked(end))
+	if fatal.hasSource() {
+		r.Suspect = fatal // any request to a fatal endpoint is its next try
+	}
 	r.blame()
 	r.markFatal(fatal, end)
 }

@@ -24,8 +24,8 @@ import (
 // room's next backend.
 type Call struct {
 	Handler wire.Handler
-	Source  [16]byte // a hash of the message's sender, the joining user or the request, and otherwise zero
-	Index   uint64   // the number of a reliable message, or the time of an alarm
+	Source  [16]byte // a hash of the message's sender, the joining user or the request's endpoint, and otherwise zero
+	Index   uint64   // the number of a reliable message, the time of an alarm, or a hash of a request's arguments (0 matches any)
 }
 
 // IsMessage reports whether the call handles a client's message or a room's post. Their senders number them, so a backend can skip one.
@@ -46,9 +46,15 @@ func (c Call) isRepeated() bool {
 // hasSource reports whether the call is a reliable message, a join or a request. The room can go on without it.
 func (c Call) hasSource() bool { return c.Source != [16]byte{} }
 
-// repeats reports whether c is another run of earlier: the two are equal, or both are alarms, since each run of an alarm has another time.
+// repeats reports whether c is another run of earlier: the two are equal, earlier stands for all requests to c's endpoint, or both are
+// alarms, since each run of an alarm has another time.
 func (c Call) repeats(earlier Call) bool {
-	return c == earlier || c.Handler == wire.HandlerAlarm && earlier.Handler == wire.HandlerAlarm
+	return c == earlier || c.sharesEndpoint(earlier) && earlier.Index == 0 || c.Handler == wire.HandlerAlarm && earlier.Handler == wire.HandlerAlarm
+}
+
+// sharesEndpoint reports whether both calls are requests that differ at most in their arguments.
+func (c Call) sharesEndpoint(other Call) bool {
+	return c.Handler == wire.HandlerRequest && other.Handler == c.Handler && c.hasSource() && other.Source == c.Source
 }
 
 const (
@@ -133,7 +139,7 @@ func (r *Record) Refuses(c Call, backend wire.BackendID, version string, now tim
 		return false
 	}
 	mayBeRepaired := backend > r.Newest && !slices.Contains(r.Versions[:], VersionHash(version))
-	return !mayBeRepaired && (r.Quarantined || c.hasSource() && slices.Contains(r.Fatal[:], c))
+	return !mayBeRepaired && (r.Quarantined || c.hasSource() && slices.ContainsFunc(r.Fatal[:], c.repeats))
 }
 
 // Dropped returns the sequence numbers of a sender's messages that have crashed backends, and so must reach no handler.
@@ -202,14 +208,15 @@ func (r *Record) CallEnded(c Call) bool {
 // call or has too many blames. For an alarm, countAlarmRuns decides that. A fatal message is dropped, and never runs again. Any other
 // call stays a suspect, so that its next try costs only one backend.
 func (r *Record) markFatal(c Call, end End) {
-	earlier := slices.DeleteFunc(slices.Clone(r.Fatal[:]), c.repeats)
+	isKnownEndpoint := slices.ContainsFunc(r.Fatal[:], c.sharesEndpoint) // refusing it for longer is enough
+	earlier := slices.DeleteFunc(slices.Clone(r.Fatal[:]), func(f Call) bool { return f.repeats(c) })
 	r.Fatal = [3]Call{c}
 	copy(r.Fatal[1:], earlier)
 
 	if c.Handler == wire.HandlerAlarm {
 		r.countAlarmRuns(end.At)
 	} else {
-		r.Quarantined = !c.hasSource() || r.Blames >= maxBlames
+		r.Quarantined = !c.hasSource() || r.Blames >= maxBlames && !isKnownEndpoint
 	}
 
 	r.At = end.At.UnixMilli()
