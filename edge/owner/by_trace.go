@@ -2,7 +2,6 @@ package owner
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"sync"
 	"time"
@@ -88,7 +87,7 @@ func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Sessio
 		return result
 	}
 
-	x.startTrace(c, epoch, isSender || c.HasSuspect() && call == c.Suspect)
+	x.startTrace(c, epoch, isSender || c.IsTry(call))
 	if s != nil && c.HasFatalCall() {
 		for _, seq := range c.Dropped(room.SenderOf(s)) {
 			x.send(tunnel.Trace{Kind: wire.TraceSkip, Room: id, Epoch: epoch, Index: seq, Client: s.Client, User: s.User})
@@ -247,8 +246,8 @@ func (x *byTrace) judgeCrash() []crashes.Record {
 	return x.trace.Crash(end, x.lookup)
 }
 
-// callOf returns the identity of the handler call that opening a session causes: the user's join, or a request, which is identified by its
-// user, method, target and Idempotency-Key. For nil or a request from a node, it returns the zero Call.
+// callOf returns the identity of the handler call that opening a session causes: the user's join, or a request. For nil or a request from a
+// node, it returns the zero Call.
 func callOf(s *tunnel.Session) crashes.Call {
 	if s == nil || s.Kind.IsFromNode() {
 		return crashes.Call{}
@@ -261,8 +260,7 @@ func callOf(s *tunnel.Session) crashes.Call {
 	var head wire.RequestHead
 	_ = join.Decode(s.Join) // a node has encoded both
 	_ = head.Decode(join.Request)
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", s.User, head.Method, head.Target, head.Headers.Get("Idempotency-Key")))
-	return crashes.Call{Handler: wire.HandlerRequest, Source: [16]byte(sum[:])}
+	return requestCall(s.User, &head)
 }
 
 // joinCall returns the identity under which crashes are blamed on a user's join of a room. It ignores the client ID, because a user who

@@ -71,8 +71,8 @@ func opOf(operation []byte) string {
 
 // inspectorOf returns a sender that reaches a room as another room's fetch does, which needs neither a token nor the client port.
 func (h *roomHandler) inspectorOf(f sessionFilter) inspector.Sender {
-	return func(ctx context.Context, method string, body []byte) (inspector.Response, error) {
-		q := wire.FetchRequest{Room: f.Room, Method: []byte(method), Target: []byte(inspector.Path), Body: body}
+	return func(ctx context.Context, method, target string, body []byte) (inspector.Response, error) {
+		q := wire.FetchRequest{Room: f.Room, Method: []byte(method), Target: []byte(target), Body: body}
 		if method == http.MethodPost {
 			q.Headers = wire.AppendHeader(nil, "Content-Type", "application/json")
 		}

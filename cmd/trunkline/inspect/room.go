@@ -80,8 +80,8 @@ func (r clientRoom) exchange(ctx context.Context, operation []byte, result any) 
 	return nil
 }
 
-func (r clientRoom) send(ctx context.Context, method string, body []byte) (inspector.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, inspector.Path, bytes.NewReader(body))
+func (r clientRoom) send(ctx context.Context, method, target string, body []byte) (inspector.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return inspector.Response{}, err
 	}

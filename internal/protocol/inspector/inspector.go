@@ -4,9 +4,12 @@ package inspector
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -32,8 +35,8 @@ type Response struct {
 	Body   []byte
 }
 
-// A Sender sends one request to a room's Path as a server caller.
-type Sender func(ctx context.Context, method string, body []byte) (Response, error)
+// A Sender sends one request to a room as a server caller. The target is Path, with an optional query.
+type Sender func(ctx context.Context, method, target string, body []byte) (Response, error)
 
 // Exchange returns the JSON with which a room describes itself or, unless operation is nil, responds to that operation. Its errors are
 // of type *admin.Failure, except for those of send that it cannot explain.
@@ -43,10 +46,10 @@ func Exchange(ctx context.Context, send Sender, operation []byte) ([]byte, error
 
 	// A plain request handler may act on any POST from a server, so the room must first identify itself. It must also exist, because
 	// a call would create it.
-	response, err := send(ctx, http.MethodGet, nil)
+	response, err := send(ctx, http.MethodGet, Path, nil)
 	posts := operation != nil && err == nil && response.Status == http.StatusOK && parse(response).isInspector
 	if posts {
-		response, err = send(ctx, http.MethodPost, operation)
+		response, err = send(ctx, http.MethodPost, targetOf(operation), operation)
 	}
 
 	switch {
@@ -66,6 +69,19 @@ func Exchange(ctx context.Context, send Sender, operation []byte) ([]byte, error
 		return nil, r.explainInspector()
 	}
 	return response.Body, nil
+}
+
+// targetOf names a call's method in the URL, so that a method that crashes backends does not block the operations that repair its room.
+func targetOf(operation []byte) string {
+	var call struct {
+		Method string          `json:"method"`
+		Args   json.RawMessage `json:"args"`
+	}
+	if json.Unmarshal(operation, &call) != nil || call.Method == "" {
+		return Path
+	}
+	sum := sha256.Sum256(call.Args)
+	return fmt.Sprintf("%s?method=%s&args=%x", Path, url.QueryEscape(call.Method), sum[:8])
 }
 
 // reply is a Response with the fields that identify its sender and its error.

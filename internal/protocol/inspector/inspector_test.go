@@ -41,7 +41,7 @@ func TestOnlyAnExistingTypedRoomGetsAPost(t *testing.T) {
 		{404, `{"code":"room_not_found","message":"unknown kind"}`, admin.NotFound, "unknown kind"},
 		{401, `{"code":"invalid_token"}`, admin.Refused, "--app"},
 	} {
-		_, err := Exchange(t.Context(), func(_ context.Context, method string, _ []byte) (Response, error) {
+		_, err := Exchange(t.Context(), func(_ context.Context, method, _ string, _ []byte) (Response, error) {
 			if method != http.MethodGet {
 				t.Errorf("%s was followed by a %s", c.body, method)
 			}
@@ -70,7 +70,7 @@ func TestFailedOperationsAreExplained(t *testing.T) {
 		{502, `{"code":"bad_gateway"}`, admin.Interrupted, "may have taken effect"},
 		{503, `<html>`, admin.Interrupted, "may have taken effect"},
 	} {
-		_, err := Exchange(t.Context(), func(_ context.Context, method string, _ []byte) (Response, error) {
+		_, err := Exchange(t.Context(), func(_ context.Context, method, _ string, _ []byte) (Response, error) {
 			if method == http.MethodGet {
 				return identified, nil
 			}
@@ -83,7 +83,7 @@ func TestFailedOperationsAreExplained(t *testing.T) {
 func TestHungRoomTimesOut(t *testing.T) {
 	for hangs, advice := range map[string]string{http.MethodGet: "store show", http.MethodPost: "may still take effect"} {
 		synctest.Test(t, func(t *testing.T) {
-			_, err := Exchange(t.Context(), func(ctx context.Context, method string, _ []byte) (Response, error) {
+			_, err := Exchange(t.Context(), func(ctx context.Context, method, _ string, _ []byte) (Response, error) {
 				if method == hangs {
 					<-ctx.Done()
 				}
@@ -91,5 +91,26 @@ func TestHungRoomTimesOut(t *testing.T) {
 			}, []byte(`{}`))
 			expectFailure(t, err, admin.RoomTimeout, advice)
 		})
+	}
+}
+
+func TestOnlyACallNamesItsMethodAndArgumentsInTheTarget(t *testing.T) {
+	target := func(operation string) (last string) {
+		_, _ = Exchange(t.Context(), func(_ context.Context, _, target string, _ []byte) (Response, error) {
+			last = target
+			return Response{Status: http.StatusOK, Body: []byte(`{"inspector":1}`)}, nil
+		}, []byte(operation))
+		return last
+	}
+
+	first := target(`{"op":"call","method":"a&b","args":[1],"key":"1"}`)
+	if !strings.HasPrefix(first, "/inspect?method=a%26b&args=") || first != target(`{"op":"call","method":"a&b","args":[1],"key":"2"}`) {
+		t.Errorf("got %q, want a target with the method and without the key", first)
+	}
+	if first == target(`{"op":"call","method":"a&b","args":[2],"key":"1"}`) {
+		t.Errorf("other arguments have the same target %q", first)
+	}
+	if got := target(`{"op":"edit","state":{}}`); got != Path {
+		t.Errorf("an edit has the target %q", got)
 	}
 }
