@@ -172,37 +172,109 @@ test("the test kit times out running work without waiting", async (t) => {
   assert.deepEqual(ann.state.results, [{ message: "the work of desk.job exceeded its timeout of 600000 ms" }]);
 });
 
-test("work that crashes keep interrupting restarts after random pauses, and finally fails", async (t) => {
-  const { rooms, attempts } = gameWith(untilAborted), game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
+/** Crashes the backend, and starts the tasks of these desks without their pauses. */
+async function crashAndHurry(game, ids) {
+  await game.crash();
+  for (const id of ids) await game.app.do(`desk:${id}`, ({ data }) => data.host.tasks.hurry(() => true));
+}
+
+test("work that crashes keep interrupting restarts after random pauses, then runs alone, and finally fails", async (t) => {
+  const { rooms, attempts } = gameWith(untilAborted), game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk("a");
   for (let i = 0; i < 8; i++) await ann.begin();
-  for (const [i, [least, most]] of [[0, 0], [0, 0], [5, 20], [20, 80], [80, 300]].entries()) {
-    await until(() => attempts.length === 8 * (i + 1));
+  for (const [i, [started, least, most]] of [[8, 0, 0], [16, 0, 0], [24, 5, 20], [32, 20, 80], [33, 80, 300]].entries()) {
+    await until(() => attempts.length === started);
     const before = Date.now();
     await game.crash();
-    const times = (await game.tasks("desk")).map(({ at }) => at).filter(Boolean);
-    assert.equal(new Set(times).size > 1, most > 0);
+    const times = (await game.tasks("desk", "a")).map(({ at }) => at).filter(Boolean);
+    assert.equal(times.length, [0, 0, 8, 8, 1][i]);
+    assert.equal(new Set(times).size > 1, times.length > 1);
     for (const at of times) assert.ok(at >= before + 1000 * least && at <= Date.now() + 1000 * most);
-    await game.app.do("desk", ({ data }) => data.host.tasks.hurry(() => true));
+    await game.app.do("desk:a", ({ data }) => data.host.tasks.hurry(() => true));
   }
-  await until(() => attempts.length === 48);
+
+  await until(() => attempts.length === 34);
+  const { id } = attempts[32];
+  for (const task of await game.tasks("desk", "a")) if (task.id !== id) await ann.stop(task.id);
+  await until(() => attempts.some((each) => each.id === id && each.attempt === 6));
   await game.crash();
   await game.awaitTasks();
-  assert.deepEqual([ann.state.results.filter(({ message }) => /keep interrupting/.test(message)).length, attempts.length], [8, 48]);
+  assert.deepEqual([ann.state.results.filter(({ message }) => /keep interrupting/.test(message)).length, attempts.at(-1).attempt], [1, 6]);
 });
 
-test("the results that a throwing done leaves in the room are limited in size and number", async (t) => {
-  const { rooms, attempts } = gameWith((size) => "x".repeat(size), { done: () => assert.fail("a bug") });
-  const game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
-  await ann.begin({ input: 1 << 20 });
+test("tasks that crash the backend neither fail a long task in another room nor delay a new one", async (t) => {
+  let finish;
+  const { rooms, attempts } = gameWith((input, context) => {
+    context.input = input;
+    if (input === "long") return new Promise((resolve) => finish = resolve);
+    return input === "quick" ? input : untilAborted(input, context);
+  });
+  const game = await start(t, rooms, { allowFailures: true }), ids = ["a", "b", "c"], desks = ids.map((id) => game.as("ann").desk(id));
+  const running = () => attempts.filter(({ signal, input }) => !signal.aborted && input !== "quick");
+  for (const [i, input] of ["crashing", "crashing", "long"].entries()) await desks[i].begin({ input });
+  for (let crashes = 0; crashes < 4; crashes++) {
+    await until(() => running().length === 3);
+    await crashAndHurry(game, ids);
+  }
+
+  for (let round = 1; round <= 5; round++) { // two last attempts of each crashing task, and one of the long one
+    await until(() => running().length);
+    await desks[2].begin({ input: "quick" });
+    await when(desks[2], ({ state }) => state.results.filter((result) => result === "quick").length === round);
+    const [attempt, ...others] = running();
+    assert.deepEqual(others, []);
+
+    if (attempt.input === "long") {
+      attempts.splice(attempts.indexOf(attempt), 1);
+      finish("finished");
+      await when(desks[2], ({ state }) => state.results.includes("finished"));
+    } else {
+      await crashAndHurry(game, ids);
+    }
+  }
   await game.awaitTasks();
+  assert.deepEqual(desks.map(({ state }) => state.results.filter((result) => result !== "quick").map((result) => result.input ?? result)), [["crashing"], ["crashing"], ["finished"]]);
+});
+
+test("healthy tasks that restarts have interrupted all finish, also after the one that runs alone is cancelled", async (t) => {
+  const { rooms, attempts } = gameWith((input, context) => context.attempt < 5 || attempts.length === 13 ? untilAborted(input, context) : input);
+  const game = await start(t, rooms), ids = ["a", "b", "c"], desks = ids.map((id) => game.as("ann").desk(id));
+  for (const desk of desks) await desk.begin({ input: "done" });
+  for (let crashes = 1; crashes <= 4; crashes++) {
+    await until(() => attempts.length === 3 * crashes);
+    await crashAndHurry(game, ids);
+  }
+  await until(() => attempts.length === 13);
+  for (const desk of desks) await desk.stop(attempts[12].id);
+  await game.awaitTasks();
+  assert.deepEqual([desks.flatMap(({ state }) => state.results), attempts.length], [["done", "done"], 15]);
+});
+
+test("the results that a throwing done leaves in the room are limited in size, and hold up only tasks of their name", async (t) => {
+  const { Desk, attempts } = gameWith((size) => "x".repeat(size), { done: (text) => assert.ok(!text, "a bug") });
+  class Busy extends Desk {
+    static incremental = true;
+    other = task({ work: () => "other", done: (result) => void this.state.results.push(result) });
+  }
+  const rooms = { desk: Busy };
+  const game = await start(t, rooms, { allowFailures: true }), ann = game.as("ann").desk();
+  const run = async (count, size) => {
+    await game.do("desk", "", (room) => Array.from({ length: count }, () => room.job.start(size)));
+    await game.awaitTasks();
+    return (await game.tasks("desk")).filter(({ error }) => error).length;
+  };
+  await ann.joined;
+  await run(1, 1 << 20);
   assert.match(ann.state.results[0].message, /limit of 1 MiB/);
 
-  await game.do("desk", "", (room) => Array.from({ length: 20 }, () => room.job.start(1)));
+  assert.deepEqual([await run(20, 1), await run(1, 0), (await game.tasks("desk")).length], [20, 20, 20]);
+  assert.deepEqual([await run(20, (1 << 20) - 2), attempts.length], [36, 38]);
+  await game.do("desk", "", (room) => room.other.start());
+  await when(ann, () => ann.state.results.at(-1) === "other");
+
+  let applied = 0;
+  await game.crash({ desk: class extends gameWith((size) => size, { done: () => void applied++ }).Desk { static incremental = true; } });
   await game.awaitTasks();
-  assert.deepEqual([(await game.tasks("desk")).filter(({ error }) => error).length, attempts.length], [16, 17]);
-  await game.crash(gameWith((size) => size).rooms);
-  await game.awaitTasks();
-  assert.equal(ann.state.results.length, 21);
+  assert.deepEqual([await game.tasks("desk"), applied], [[], 40]);
 });
 
 test("a task that was missing is retried like any other once a release has it again", async (t) => {

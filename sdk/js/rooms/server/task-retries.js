@@ -5,8 +5,15 @@
 const FIRST_RETRY_MS = 1000, MAX_RETRY_MS = 300_000;
 /** This many interrupted attempts restart immediately, and the last one fails the task. */
 const FREE_INTERRUPTIONS = 2, MAX_INTERRUPTIONS = 6;
+/** Suspects run one at a time from this many interruptions on. Before that, most healthy ones finish concurrently. */
+const EXCLUSIVE_FROM = 4;
 const FIRST_PAUSE_MS = 5000, PAUSE_FACTOR = 4;
 export const INTERRUPTED = "crashes or restarts of the backend keep interrupting the work";
+
+/** Reports whether a task's work may be what crashes its backends. @param {SavedTask} task */
+export const isSuspect = ({ interruptions = 0 }) => interruptions > FREE_INTERRUPTIONS;
+/** @param {SavedTask} task */
+export const isExclusive = ({ interruptions = 0 }) => interruptions >= EXCLUSIVE_FROM;
 
 /** @param {number} count of the failures so far */
 export const retryTime = (count) => Date.now() + Math.min(FIRST_RETRY_MS * 2 ** (count - 1), MAX_RETRY_MS);

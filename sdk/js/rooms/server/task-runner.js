@@ -1,17 +1,37 @@
 import { Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
 import { FunctionError, messageOf } from "./reporter.js";
-import { INTERRUPTED, afterLoad, retryTime } from "./task-retries.js";
+import { TaskIsolation } from "./task-isolation.js";
+import { INTERRUPTED, afterLoad, isExclusive, isSuspect, retryTime } from "./task-retries.js";
 import { FunctionTimeout } from "./timeout.js";
-import { runWork } from "./work.js";
-/** @import { Host } from "./host.js" */
+import { MAX_RESULT, runWork } from "./work.js";
+/** @import { Host, Settings } from "./host.js" */
 /** @import { CheckedDefinition, SavedTask, TaskOutcome } from "./task.js" */
+/** @import { Turn } from "./task-isolation.js" */
 /** @import { WorkEnd } from "./work.js" */
 
 /** `close` lets the room unload or move. @typedef {{ controller: AbortController, isWork: boolean, close: () => void }} Attempt */
 
-/** How many tasks of one room may do their work concurrently. A stored outcome keeps its slot, which bounds the record's size. */
+/** How many tasks of one room may do their work concurrently. */
 const MAX_RUNNING = 16;
+
+/** The rooms of one backend share their settings. @type {WeakMap<Settings, TaskIsolation>} */
+const isolations = new WeakMap();
+/** @type {WeakMap<TaskOutcome, number>} */
+const outcomeSizes = new WeakMap();
+
+/** Returns the total size of the stored outcomes for each task name, in bytes. @param {readonly SavedTask[]} tasks */
+function storedBytesOf(tasks) {
+  /** @type {Map<string, number>} */
+  const bytes = new Map();
+  for (const { name, outcome } of tasks) {
+    if (!outcome) continue;
+    const size = outcomeSizes.get(outcome) ?? Buffer.byteLength(JSON.stringify(outcome));
+    outcomeSizes.set(outcome, size);
+    bytes.set(name, (bytes.get(name) ?? 0) + size);
+  }
+  return bytes;
+}
 
 /**
  * Runs a loaded room's tasks. A task leaves the record in the commit that has the changes of its `done` or `failed`, so those apply exactly
@@ -23,15 +43,20 @@ export class TaskRunner {
   #host;
   /** The current attempt of each due task, by ID. The result of any other attempt is discarded. @type {Map<string, Attempt>} */
   #attempts = new Map();
+  /** The turn of each due suspect, by ID. @type {Map<string, Turn>} */
+  #turns = new Map();
+  #isolation;
 
   /** @param {Host} host */
   constructor(host) {
     this.#host = host;
+    this.#isolation = isolations.get(host.settings) ?? new TaskIsolation();
+    isolations.set(host.settings, this.#isolation);
   }
 
-  /** @param {SavedTask} task */
+  /** Includes a suspect that waits for its turn. @param {SavedTask} task */
   isRunning({ id }) {
-    return this.#attempts.has(id);
+    return this.#attempts.has(id) || this.#turns.has(id);
   }
 
   get #tasks() {
@@ -101,14 +126,40 @@ export class TaskRunner {
     if (isCopy || room.signal.aborted) return;
     this.#abortAllBut(this.#tasks);
 
-    let running = [...this.#attempts.values()].filter(({ isWork }) => isWork).length + this.#tasks.filter(({ outcome }) => outcome).length;
+    let running = [...this.#attempts.values()].filter(({ isWork }) => isWork).length;
     if (this.isFinishing) running++; // its outcome may yet be stored
+
+    // Stored outcomes take slots by their size, which bounds the record, and only from tasks of the same name.
+    const storedBytes = storedBytesOf(this.#tasks);
+    const hasSlot = (/** @type {SavedTask} */ { name }) => running + Math.floor((storedBytes.get(name) ?? 0) / MAX_RESULT) < MAX_RUNNING;
     for (const task of this.#tasks) {
       if (task.at !== undefined || this.#attempts.has(task.id)) continue;
       const definition = instance.tasks.get(task.name);
       if (!definition?.work || task.outcome) this.#end(task.id, this.#open(task, false));
-      else if (running++ < MAX_RUNNING) void this.#work(task, definition);
+      else if (!hasSlot(task)) this.#endTurn(task.id); // other rooms must not wait for this one's slots
+      else if (this.#takeTurn(task)) {
+        running++;
+        void this.#work(task, definition);
+      }
     }
+  }
+
+  /** Queues a suspect for its turn, and reports whether a task's work may begin. @param {SavedTask} task */
+  #takeTurn(task) {
+    if (!isSuspect(task)) return true;
+    const wake = () => void this.#host.room.do(() => this.advance());
+    const turn = this.#turns.get(task.id) ?? this.#isolation.request(isExclusive(task), wake);
+    this.#turns.set(task.id, turn);
+    return turn.isGranted;
+  }
+
+  /** The next suspect waits for the commit, because its crash would otherwise count against this one too. @param {string} id */
+  #endTurn(id) {
+    const { room } = this.#host, turn = this.#turns.get(id);
+    if (!turn) return;
+    this.#turns.delete(id);
+    if (room.signal.aborted) turn.release();
+    else void room.committed().then(turn.release);
   }
 
   /** @param {readonly SavedTask[]} tasks */
@@ -119,6 +170,7 @@ export class TaskRunner {
       close();
       controller.abort();
     }
+    for (const id of this.#turns.keys()) if (!kept.has(id)) this.#endTurn(id);
   }
 
   /** @param {SavedTask} task @param {boolean} isWork */
@@ -156,6 +208,7 @@ export class TaskRunner {
       const task = this.#tasks.find((each) => each.id === id);
       if (!task || this.#attempts.get(id) !== attempt) return;
       attempt.close();
+      this.#endTurn(id);
       if (!end) return this.#finish(task, task.outcome);
       return "error" in end ? this.#fail(task, end) : this.#finish(task, end);
     });

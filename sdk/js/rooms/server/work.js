@@ -10,7 +10,7 @@ import { MisuseError, Run } from "./run.js";
 /** `isFinal` means that another attempt would fail in the same way. @typedef {{ value: unknown } | { error: unknown, isFinal: boolean }} WorkEnd */
 
 /** The size limit of a result as JSON, in bytes, because a blocked task saves it. */
-const MAX_RESULT = 1 << 20;
+export const MAX_RESULT = 1 << 20;
 
 /** Publishes its events immediately, until the attempt is aborted. */
 class WorkRun extends Run {
