@@ -5,10 +5,12 @@ import { isRecord } from "../shared/json.js";
 import { seal } from "./draft.js";
 import { currentRun, isolatedCopy } from "./run.js";
 /** @import { Host } from "./host.js" */
-/** @import { Caller, Moment } from "./run.js" */
+/** @import { Caller } from "./run.js" */
+
+/** A user who joins or views, and the online users including that one. @typedef {{ caller: Caller, online: readonly string[] }} Visitor */
 
 const OPTIONAL = ["join", "tick"];
-const MAX_VIEWERS = 8, MAX_NAMES = 200;
+const MAX_VIEWERS = 8;
 /** The ID of the made-up user. */
 const STRANGER = "dry-run";
 
@@ -29,137 +31,91 @@ export class DryRun {
 
   /** Runs the views, and optionally a join, and reports their failures. It leaves the copy as it was loaded. @param {boolean} joins */
   async run(joins) {
-    const { record, instance } = this.#host, { state, online, phase } = record;
+    const host = this.#host, { record, instance } = host, { state, online, phase, alarmAt, tasks } = host.moment;
     if (phase !== "present") return;
 
-    for (const user of online.slice(0, MAX_VIEWERS)) this.#view(user);
-    if (!online.length) this.#viewAsStranger(!instance.object.join);
-    if (!joins || !instance.object.join) return;
+    for (const user of online.slice(0, MAX_VIEWERS)) {
+      host.hasReadPlaceholder = false;
+      this.#view(this.#online(user), true);
+    }
+    if (!online.length) this.#view(this.#stranger(), !instance.object.join);
+    if (joins && instance.object.join) await this.#join();
 
-    await this.#join();
-    Object.assign(record, { state, online, phase }); // the ticks must not see a made-up user
+    // The ticks must not see the effects of a made-up join.
+    Object.assign(record, { state, online, phase });
+    host.alarm.set(alarmAt, tasks);
+    host.hasReadPlaceholder = false;
   }
 
-  /** Runs one tick, and throws its exception unless the lack of sessions could explain it. @param {() => unknown} tick */
+  /** Runs one tick, and throws its exception unless this tick or an earlier one has read a placeholder. @param {() => unknown} tick */
   async tick(tick) {
-    this.#host.hasReadConnection = false;
     try {
       await tick();
     } catch (error) {
-      if (!this.#host.hasReadConnection) throw error;
+      if (!this.#host.hasReadPlaceholder) throw error;
     }
   }
 
-  /** Runs an online user's view. If that fails after reading the made-up display name, the real name may be in the state. @param {string} user */
-  #view(user) {
-    const host = this.#host;
-    let readName = false;
-    const caller = Object.defineProperty(callerFor(host, user), "name", { get: () => (readName = true, user) });
-    host.hasReadConnection = false;
-    const { threw, error } = this.#tryView(host.moment, caller);
-    if (!threw) return;
-
-    const names = readName ? textsIn(host.record.state) : [];
-    if (names.every((name) => this.#tryView(host.moment, callerFor(host, user, name)).threw) && !host.hasReadConnection) host.report(error);
-  }
-
-  /** @param {Moment} moment @param {Caller} caller */
-  #tryView(moment, caller) {
-    try {
-      this.#host.tryView(moment, caller);
-      return { threw: false };
-    } catch (error) {
-      return { threw: true, error };
-    }
-  }
-
-  /** @param {boolean} hasJoined whether the state is what it would be after the stranger's `join` */
-  #viewAsStranger(hasJoined) {
-    const { record, instance } = this.#host;
+  /** @param {Visitor} visitor @param {boolean} hasJoined whether the state is what it would be after the visitor's `join` */
+  #view(visitor, hasJoined) {
+    const host = this.#host, { record, instance } = host;
     let readState = false;
-    const { threw, error, readUser } = this.#tryStrangersView(watch(record.state, () => readState = true));
-    if (!threw) return;
+    const failure = this.#tryView(visitor, hasJoined ? record.state : watch(record.state, () => readState = true));
+    if (!failure) return;
 
-    const first = seal(isolatedCopy(instance.firstState, "state"));
-    const worksWith = (/** @type {object} */ state) => !this.#tryStrangersView(state).threw;
-    const failsForEveryone = !readUser && (hasJoined || !readState); // otherwise the view may rely on `join`
-    if (failsForEveryone || record.isMigrated && worksWith(seal(withMissing(record.state, first)))) this.#host.report(error);
+    const failsForEveryone = !host.hasReadPlaceholder && !readState; // otherwise the view may rely on `join`
+    const repaired = () => seal(withMissing(record.state, seal(isolatedCopy(instance.firstState, "state"))));
+    if (failsForEveryone || record.isMigrated && !this.#tryView(visitor, repaired())) host.report(failure.error);
   }
 
-  /** @param {object} state */
-  #tryStrangersView(state) {
-    const seen = { readUser: false }, { online, caller } = watchStranger(this.#host.record.online, seen);
-    const result = this.#tryView({ ...this.#host.moment, state, online }, caller);
-    return { ...result, ...seen };
+  /** Returns undefined if the view works. @param {Visitor} visitor @param {object} state */
+  #tryView({ caller, online }, state) {
+    try {
+      this.#host.tryView({ ...this.#host.moment, state, online }, caller);
+    } catch (error) {
+      return { error };
+    }
   }
 
   /**
-   * Lets an online user join again, or else a stranger. That user's `leave` does not run first, because it may have outside effects. So
-   * in a class with `leave`, the exception counts only if a stranger cannot join either.
+   * Lets an online user join again, or else a stranger. `leave` may have outside effects and never runs, so in a class that has it, a
+   * second `join` would be a situation that no real room is in.
    */
   async #join() {
     const host = this.#host, { record, instance } = host, user = record.online.at(-1);
-    const again = user === undefined ? undefined : await this.#tryJoin(record.online, callerFor(host, user));
-    if (user !== undefined && !again?.threw) return void (again?.joined && this.#view(user));
-    if (again && !instance.object.leave) return host.report(again.error);
-
-    const seen = { readUser: false }, { online, caller } = watchStranger(record.online, seen);
-    const stranger = await this.#tryJoin(online, caller);
-    if (stranger.joined) this.#viewAsStranger(true);
-    else if (again) host.report(again.error);
-    else if (stranger.threw && !seen.readUser) host.report(stranger.error);
-  }
-
-  /** Runs `join`. After a refusal or an inconclusive exception, the result has neither flag. @param {readonly string[]} online @param {Caller} caller */
-  async #tryJoin(online, caller) {
-    const host = this.#host;
-    host.hasReadConnection = false;
+    const visitor = user === undefined || instance.object.leave ? this.#stranger() : this.#online(user);
+    host.hasReadPlaceholder = false;
     try {
-      const { refused } = await host.run({ name: "join", action: () => host.instance.object.join?.(), caller, online });
-      return { joined: !refused && host.record.phase === "present" };
+      const { refused } = await host.run({ name: "join", action: () => instance.object.join?.(), ...visitor });
+      if (!refused && record.phase === "present") this.#view(visitor, true); // a placeholder that `join` has read may be in the state
     } catch (error) {
-      return { threw: !host.hasReadConnection, error };
+      if (!host.hasReadPlaceholder) host.report(error);
     }
   }
+
+  /** A room saves only a user's ID, so all else is a placeholder. @param {string} user @returns {Visitor} */
+  #online(user) {
+    const caller = watch({ user, name: user, region: "" }, (key) => key === "user" || key === "from" || this.#notePlaceholder());
+    return { caller, online: this.#host.record.online };
+  }
+
+  /** @returns {Visitor} */
+  #stranger() {
+    const note = () => this.#notePlaceholder(), online = Object.freeze([...new Set([...this.#host.record.online, STRANGER])]);
+    return { caller: watch({ user: STRANGER, name: STRANGER, region: "" }, note), online: watch(online, note) };
+  }
+
+  #notePlaceholder() {
+    if (currentRun()) this.#host.hasReadPlaceholder = true; // the Host reads them too
+  }
 }
 
-/** A room saves neither display names nor claims, so the ID stands in for the name. @param {Host} host @param {string} user @returns {Caller} */
-const callerFor = (host, user, name = user) => ({
-  user,
-  name,
-  region: "",
-  get claims() {
-    host.hasReadConnection = true;
-    return undefined;
-  },
-});
-
-/** Returns some of the keys and strings in a state. @param {object} state */
-function textsIn(state) {
-  const texts = new Set();
-  JSON.stringify(state, (key, value) => {
-    texts.add(key);
-    if (typeof value === "string") texts.add(value);
-    return texts.size < MAX_NAMES ? value : undefined;
-  });
-  return [...texts].slice(0, MAX_NAMES);
-}
-
-/**
- * Returns the stranger, and the online users including the stranger. A function that reads either sets `seen.readUser`.
- * @param {readonly string[]} others @param {{ readUser: boolean }} seen
- */
-function watchStranger(others, seen) {
-  const onRead = () => seen.readUser ||= Boolean(currentRun()); // the Host reads them too
-  return { online: watch(Object.freeze([...new Set([...others, STRANGER])]), onRead), caller: watch({ user: STRANGER, name: STRANGER, region: "" }, onRead) };
-}
-
-/** @template T @param {T} value @param {() => unknown} onRead @returns {T} */
+/** @template T @param {T} value @param {(key: string | symbol) => unknown} onRead @returns {T} */
 function watch(value, onRead) {
   if (typeof value !== "object" || !value) return value;
   return new Proxy(value, {
     get(target, key) {
-      onRead();
+      onRead(key);
       return Reflect.get(target, key);
     },
   });

@@ -44,8 +44,8 @@ export const isCopy = (room) => room.epoch === 0n;
 
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export class Host {
-  /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
-  hasReadConnection = false;
+  /** Set when a function reads a value that a copy has to make up, such as `this.sessions`. Only a dry run resets and reads it. */
+  hasReadPlaceholder = false;
   /** Counts the functions that have had any effect. */
   effects = 0;
   rateLimits = new RateLimits();
@@ -71,10 +71,14 @@ export class Host {
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
       sessions: () => {
-        this.hasReadConnection = true;
+        this.hasReadPlaceholder = true;
         return room.sessions;
       },
-      ask: (target, question, run) => askRoom(this, target, question, run),
+      ask: async (target, question, run) => {
+        // A placeholder could make the real target throw, which would count against the release.
+        if (this.isCopy && this.hasReadPlaceholder) throw new Error("a dry run cannot ask another room after it has read a placeholder");
+        return askRoom(this, target, question, run);
+      },
       warn: (name, topic, text) => reporter.warn(`${kind.name}.${name}`, topic, text),
       runAfterEnd: (ended) => this.#runAfterEnd(ended),
     };

@@ -91,6 +91,27 @@ test("a healthy game does not fail because of what the dry run makes up", async 
       leave() { delete this.state.players[this.user]; }
       tick() { for (const user of this.online) this.state.players[user].hand.push(1); }
     }],
+    "display name in a large state": [{ ...busy, state: { words: Array.from({ length: 500 }, (_, i) => `w${i}`), players: { Ann: { hand: [] } } } },
+      class extends Cards { view() { return this.state.players[this.userName].hand; } }],
+    "display name in join": [busy, class extends Cards { join() { assert.match(this.userName, /^[A-Z]/); } }],
+    "region": [busy, class extends Cards { view() { return { eu: {} }[caller().region].flag; } join() { assert.ok(caller().region); } }],
+    "claims that join saves": [busy, class extends Cards {
+      join() { this.state.host = { team: caller().claims.team }; }
+      view() { return this.state.host?.team.length; }
+    }],
+    "user that join saves": [empty, class extends Cards {
+      join() { this.state.host = this.user; }
+      view() { return this.state.players[this.state.host].hand; }
+    }],
+    "joins once, and is full": [busy, class extends Cards {
+      join() { return this.state.players[this.user] ? bug() : refuse("full"); }
+      leave() { delete this.state.players[this.user]; }
+    }],
+    "alarm that join sets": [busy, class extends Cards { join() { this.alarmAt = Date.now() + 60_000; } alarm() {} tick() { assert.equal(this.alarmAt, null); } }],
+    "sessions that a tick saves": [busy, class extends Cards {
+      tickEvery = 100;
+      tick() { this.state.host = this.state.host ? { name: this.state.host.user.trim() } : { user: this.sessions[0]?.user }; }
+    }],
     "deletes": [busy, class extends Cards { join() { this.delete(); } }],
   };
   for (const [name, [saved, Class]] of Object.entries(games)) assert.deepEqual(await dryRun(t, saved, Class, BOTH), [], name);
@@ -153,6 +174,22 @@ test("a copy runs next to its real room without an effect, may ask, and only it 
   await game.awaitPosts();
   assert.deepEqual([...seen], ["constructor true", "view true", "asked false", "call false", "join true"]);
   assert.deepEqual([bag.state.joins, game.posts, isDryRun()], [1, [], false]);
+});
+
+test("a copy passes no placeholder to a real room", async (t) => {
+  const asked = [];
+  class Bank extends Room {
+    balance(user) { asked.push(user); }
+  }
+  class Bag extends Room {
+    async join() { await this.ask(Bank).balance(this.user); }
+  }
+  const game = await start(t, { bag: Bag, bank: Bank }, BOTH), bag = game.as("ann").bag("a");
+  await bag.joined;
+  assert.deepEqual(await game.dryRun("bag", "a"), []);
+  await bag.close();
+  await until(async () => !(await game.stored("bag:a")).online.length);
+  assert.deepEqual([await game.dryRun("bag", "a"), asked], [[], ["ann", "ann"]]);
 });
 
 test("the failure list names each function of real rooms, even of one that never came to exist, but no refusal", async (t) => {
