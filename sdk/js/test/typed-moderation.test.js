@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
 import { Room, call, caller, event, kick, refuse } from "../rooms/server/rooms.js";
+import { RateLimits } from "../rooms/server/rate-limits.js";
 import { gatedBucket, start, when } from "./typed.js";
 
 const mod = { user: "mod", data: { role: "mod" } }, rateLimit = { calls: 2, per: 3_600_000 };
@@ -108,6 +109,31 @@ test("a rate limit counts each user's calls across tabs, separately for each cal
   }
   assert.equal(ann.state.log.filter((line) => line === "hi").length, 4);
   assert.throws(() => call(() => {}, { rateLimit: { calls: 5, per: "10s" } }), /invalid rateLimit.per/);
+});
+
+test("a rate limit outlives its load, in a format that older releases read", async (t) => {
+  const game = await start(t, { chat: Chat }), ann = game.as("ann").chat();
+  for (const name of ["type", "type", "say", "say"]) await ann[name]();
+  await game.crash();
+  for (const name of ["type", "say"]) await assert.rejects(ann[name](), { code: "rate-limited" });
+  assert.equal((await game.stored("chat")).typedRoom, 1);
+
+  await game.advance(rateLimit.per);
+  assert.equal((await game.stored("chat")).rateLimits, undefined);
+  await game.crash();
+  await ann.say();
+});
+
+test("saved rate limits are bounded, and adapt to the next release's limit and clock", () => {
+  const [slow, fast, strict] = [rateLimit, { calls: 2, per: 1000 }, { ...rateLimit, calls: 1 }].map((limit) => call(() => {}, { rateLimit: limit }));
+  const limits = new RateLimits(new Map([["slow", slow], ["fast", fast]]));
+  for (let i = 0; i <= 10_000; i++) for (const each of [slow, fast]) limits.take(each.rateLimit, `user${i}`);
+  assert.deepEqual(limits.save().map(([name, usage]) => [name, usage.length, usage[0][0]]), [["slow", 10_000, "user1"]]);
+
+  const usage = [["ann", [Date.now() - 3_000_000, Date.now() + 9_000_000]]];
+  const next = new RateLimits(new Map([["slow", strict]]), [["slow", usage], ["removed", usage]]), wait = next.take(strict.rateLimit, "ann");
+  assert.ok(wait > 3_000_000 && wait <= 3_600_000, `the wait is ${wait} ms`);
+  assert.deepEqual(next.save().map(([name]) => name), ["slow"]);
 });
 
 test("a dry run ignores the exceptions that a copy's lack of claims explains, and kicks nobody", async (t) => {

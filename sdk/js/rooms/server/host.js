@@ -6,8 +6,7 @@ import { askRoom } from "./ask.js";
 import { BuiltinWatch } from "./builtins.js";
 import { storeOnceCreated } from "./first-life.js";
 import { Presence } from "./presence.js";
-import { Publisher } from "./publisher.js";
-import { RateLimits } from "./rate-limits.js";
+import { Publisher, checkEvents } from "./publisher.js";
 import { RoomRecord } from "./record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
 import { Run, callerOf } from "./run.js";
@@ -48,7 +47,6 @@ export class Host {
   hasReadPlaceholder = false;
   /** Counts the functions that have had any effect. */
   effects = 0;
-  rateLimits = new RateLimits();
   #timeout;
   #hasReportedLateUse = false;
 
@@ -86,6 +84,7 @@ export class Host {
     /** @type {Instance} */
     this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.surroundings));
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
+    this.rateLimits = this.record.rateLimits;
     /** When the room was loaded, if it may have replaced a deleted room then. */
     this.replacedAt = storeOnceCreated(this) ? performance.now() : -Infinity;
     /** @type {Alarm} */

@@ -4,11 +4,13 @@ import { randomBytes } from "node:crypto";
 import { isRecord } from "../shared/json.js";
 import { seal } from "./draft.js";
 import { IncrementalJSON } from "./incremental-json.js";
+import { RateLimits } from "./rate-limits.js";
 import { Receipts } from "./receipts.js";
 import { Replies } from "./replies.js";
 import { isolatedCopy } from "./run.js";
 /** @import { Definition } from "../shared/types.js" */
 /** @import { Instance, Kind } from "./kind.js" */
+/** @import { SavedRateLimits } from "./rate-limits.js" */
 /** @import { SavedReceipts } from "./receipts.js" */
 /** @import { SavedReplies } from "./replies.js" */
 /** @import { SavedTask } from "./task.js" */
@@ -34,6 +36,7 @@ import { isolatedCopy } from "./run.js";
  * @property {readonly SavedTask[]} [tasks] since format 2
  * @property {number | null} [alarmAt] the game's alarm, while tasks share the SDK's alarm with it
  * @property {SavedReceipts} [serverCalls] since format 2
+ * @property {SavedRateLimits} [rateLimits] in either format. Older releases drop them, as they did on every load
  */
 
 /** Runs a function of the game under its name. @typedef {<T>(name: string, action: () => T) => T} Attempt */
@@ -58,7 +61,7 @@ export class RoomRecord {
    * release, and the room then stays in the store as it is.
    * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
    */
-  constructor(kind, { object, firstState }, content, attempt) {
+  constructor(kind, { object, firstState, calls }, content, attempt) {
     const first = attempt("constructor", () => isolatedCopy(firstState, "state")); // rooms must neither share nor freeze a constant
     this.#version = kind.version;
     this.#json = kind.isIncremental ? new IncrementalJSON() : undefined;
@@ -81,6 +84,7 @@ export class RoomRecord {
     this.tasks = saved.tasks ?? [];
     this.alarmAt = saved.alarmAt ?? null;
     this.receipts = new Receipts(saved.serverCalls);
+    this.rateLimits = new RateLimits(calls, saved.rateLimits);
   }
 
   encode() {
@@ -89,7 +93,7 @@ export class RoomRecord {
     /** @type {Saved} */
     const saved = {
       typedRoom, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online),
-      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls,
+      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(),
     };
     return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);
   }

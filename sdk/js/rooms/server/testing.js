@@ -226,8 +226,20 @@ export class TestGame {
    */
   async advance(ms) {
     if (!(ms >= 0 && ms < Infinity)) throw new RangeError(`invalid time ${ms}: pass milliseconds`);
-    for (const { rateLimits } of this.#release.hosts.values()) rateLimits.skip(ms);
+    await this.#finish("the rate limits", this.#skipRateLimits(ms));
     await this.#finish("the tasks", this.#tasks.advance(ms));
+  }
+
+  /** Rate limits are saved, so this loads their rooms and commits. @param {number} ms */
+  async #skipRateLimits(ms) {
+    for (const [name, { record }] of this.#release.hosts) {
+      if (record.rateLimits.isEmpty || record.phase === "deleted") continue;
+      const { committed } = await this.app.do(name, (room) => {
+        /** @type {Loaded} */ (room.data).host.rateLimits.skip(ms);
+        return { committed: room.committed() }; // a handler cannot await its own commit
+      });
+      await committed;
+    }
   }
 
   /** Returns a room's pending tasks. @param {keyof R & string} kind @param {string} [id] @returns {Promise<TaskInfo[]>} */
