@@ -7,6 +7,8 @@ import { Room, call, event, refuse } from "../rooms/server/rooms.js";
 import { until } from "./node.js";
 import { gatedBucket, start, when } from "./typed.js";
 
+let relayedCounts = 0;
+
 class Table extends Room {
   static optimistic = true;
   state = { moves: [], isBroken: false };
@@ -40,7 +42,7 @@ class Table extends Room {
     return "ended";
   });
   count() { return this.state.moves.length; }
-  countVia(id) { return this.ask(Table, id).count(); }
+  countVia(id) { return this.ask(Table, id).count().finally(() => relayedCounts++); }
   countOwn = call(() => this.ask(Table, "other").countVia(this.id));
   tick() { this.state.moves.push("tick"); }
   alarm() { this.state.moves.push("alarm"); }
@@ -215,7 +217,7 @@ test("posts and answers to asks expose only committed state", async (t) => {
   const held = store.hold(), reported = ann.report();
   await Promise.all([held, shows(bob, 1)]);
   const counted = bob.countOwn(), asked = watch(game.app.request("table", '?ask=["count"]'));
-  await until(() => game.stored("table:other"));
+  await until(() => relayedCounts);
   await game.as("eve").log().joined;
   assert.deepEqual(log.state, []);
 

@@ -59,10 +59,60 @@ test("a server gets a method's result or refusal, and players see the change but
 
 test("a call without a key or an effect leaves no receipt, so its result is not stored", async (t) => {
   const game = await start(t, { bag: Bag });
+  await game.as("ann").bag("ann").joined;
   await game.server.bag("ann").large();
   await assert.rejects(game.server.bag("ann").credit(-1), { code: "overdrawn" });
   const { typedRoom, serverCalls } = await game.stored("bag:ann");
   assert.deepEqual([typedRoom, serverCalls], [1, undefined]);
+});
+
+test("a read stores no room, even after many loads or a deletion, and a change or a key does", async (t) => {
+  const game = await start(t, { bag: Bag }, { inspect: true });
+  await game.server.bag("deleted").remove();
+  await until(async () => !await game.stored("bag:deleted"));
+  for (const id of ["deleted", ...Array(5).fill("unknown")]) {
+    assert.equal(await game.server.bag(id).credit(0), 0);
+    assert.equal((await game.app.request(`bag:${id}`, '?ask=["large"]')).status, 200);
+    assert.equal((await game.app.request(`bag:${id}`, "/inspect")).status, 404);
+    await game.crash();
+    assert.equal(await game.stored(`bag:${id}`), undefined);
+  }
+
+  for (const id of ["deleted", "unknown", "new"]) {
+    await game.server.bag(id).credit(0);
+    await game.server.bag(id).credit(1);
+    assert.deepEqual((await game.stored(`bag:${id}`)).state, { coins: 1 });
+  }
+  await assert.rejects(game.server.bag("keyed", { key: "k" }).credit(-1), { code: "overdrawn" });
+  assert.equal((await game.stored("bag:keyed")).serverCalls.keys.length, 1);
+});
+
+test("an outcome without a receipt is unknown while an earlier attempt may still arrive", async (t) => {
+  class Uncreated extends Bag {
+    create() {}
+  }
+  const game = await start(t, { bag: Bag, uncreated: Uncreated }, { allowFailures: true });
+  const lossy = async () => connectServer({ ...accessOf(game), nodes: await lossyProxy(t, game) });
+  await assert.rejects((await lossy()).bag("ann").missing(), { outcome: "unknown", message: /no method "missing"/ });
+  await assert.rejects((await lossy()).bag("ann", { key: "k" }).missing(), { outcome: "unknown" });
+  await assert.rejects((await lossy()).uncreated("ann").credit(1), { outcome: "unknown", message: /not-found/ });
+  await assert.rejects((await lossy()).bag("ann").credit(-1), { code: "overdrawn" });
+});
+
+test("a call's URL differs by its method and arguments, but not by its key, so that nodes can block one that crashes", async (t) => {
+  const urls = [], node = createServer((request, response) => {
+    urls.push(new URL(request.url, "http://node"));
+    response.end('{"serverCall":1}');
+  }).listen(0, "127.0.0.1");
+  t.after(() => node.close().closeAllConnections());
+  await once(node, "listening");
+  const server = connectServer({ nodes: `http://127.0.0.1:${node.address().port}`, secret: "s" });
+  await server.bag("ann").credit(1);
+  await server.bag("ann", { key: "k" }).credit(1);
+  await server.bag("ann").credit(2);
+  await server.bag("ann")["a&b"](1);
+  assert.deepEqual(urls.map(({ searchParams }) => searchParams.get("method")), ["credit", "credit", "credit", "a&b"]);
+  assert.deepEqual(urls.map(({ href }) => href === urls[0].href), [true, true, false, false]);
 });
 
 test("a repeated key returns the first result or refusal, also after a crash, and belongs to one method and its arguments", async (t) => {

@@ -80,6 +80,8 @@ export class StoredRoom {
   #restored = 0;
   /** The condition of `room.storeWhen`, until it has held once. @type {(() => boolean) | undefined} */
   #storeWhen;
+  /** The same condition, in a room that cannot be deferred because it may have been deleted. @type {(() => boolean) | undefined} */
+  #reviveWhen;
   /** @type {((session: Session, data: Buffer) => boolean) | undefined} */
   #skipCommitWhen;
 
@@ -126,10 +128,16 @@ export class StoredRoom {
     return Boolean(this.#storeWhen);
   }
 
+  /** Whether a new room fails the condition of `room.storeWhen`, although it is not deferred. */
+  get isUnwanted() {
+    return this.#room.expiry.isNew && Boolean(this.#reviveWhen) && !this.#reviveWhen?.();
+  }
+
   /** @param {() => boolean} condition */
   storeWhen(condition) {
     if (this.#room.phase !== "loading") throw new Error("storeWhen: the room is already running; call it in load");
     if (!this.committed.content && !this.writer.mayBeDeleted) this.#storeWhen = condition;
+    else this.#reviveWhen = condition;
     return this.isDeferred;
   }
 

@@ -339,7 +339,7 @@ export class RoomRequests {
     }
     if (replayed && expiry.isNew) return reply; // a duplicate must not revive a deleted room
 
-    const isRefused = reply.status >= 400;
+    const isRefused = reply.status >= 400 || !identity && Boolean(stored?.isUnwanted); // a read must not revive a deleted room either
     if (isRefused && !head.anonymous && expiry.isNew) await expiry.acceptIfChanged();
     if (isRefused && (head.anonymous || expiry.isNew)) return reply;
     expiry.acceptRequest();

@@ -18,12 +18,13 @@ const resent = new WeakMap();
 export const isFirstLife = (life) => typeof life === "string" && life.startsWith(PREFIX);
 
 /**
- * Keeps a missing room out of the store until it is created, and reports whether the room may succeed a deleted one. Call it during the load.
+ * Keeps a room out of the store until it is created and used, and reports whether it may succeed a deleted one. Call it during the load.
  * @param {Host} host
  */
-export function storeOnceCreated({ room, record }) {
+export function storeOnceCreated(host) {
+  const { room, record } = host;
   if (room.saved) return false;
-  const isFirst = room.storeWhen(() => record.phase !== "missing");
+  const isFirst = room.storeWhen(() => record.phase !== "missing" && host.isUsed);
   if (isFirst && record.phase === "missing") record.life = PREFIX + record.life;
   return !isFirst;
 }

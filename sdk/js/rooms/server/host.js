@@ -59,7 +59,7 @@ export class Host {
     this.kind = kind;
     this.room = room;
     this.settings = settings;
-    /** Whether the room was stored or has run a function, unlike one that was only loaded for a misspelled name. */
+    /** Whether the room was stored or has run a function, unlike one that was only read or was loaded for a misspelled name. */
     this.isUsed = Boolean(room.saved);
     this.isCopy = isCopy(room);
     this.#timeout = functionTimeout;

@@ -42,6 +42,8 @@ export async function runServerCall(host, call) {
   if (record.phase === "deleted") return fail("deleting", "the room is being deleted");
   if (unknownFor && performance.now() - host.replacedAt <= unknownFor) return fail("unknown", "the room was deleted, perhaps after it ran the call");
 
+  // An outcome without a receipt does not bind an earlier attempt, which may still be in transit.
+  const unknown = (/** @type {string} */ how) => fail("unknown", `${how}, but an earlier attempt got no response and may still run`);
   let hasRun = false, isAsync = false;
   const action = () => {
     hasRun = true;
@@ -50,15 +52,20 @@ export async function runServerCall(host, call) {
     return result;
   };
   try {
-    const { effects } = host, outcome = await host.runIfPresent({ name: method, action, returns: true });
-    if (!hasRun || record.phase === "missing") return { status: STATUS_OF_ABSENCE, reply: outcome };
+    const { effects, isUsed } = host, outcome = await host.runIfPresent({ name: method, action, returns: true });
+    if (!hasRun || record.phase === "missing") {
+      return unknownFor ? unknown(`the room refused with ${JSON.stringify(outcome.refused)}`) : { status: STATUS_OF_ABSENCE, reply: outcome };
+    }
     // A read may simply run again, unless its caller has a key or an earlier attempt may still be in transit. An async method may act outside.
-    if (host.effects > effects || isAsync || call.key !== undefined || unknownFor) record.receipts.add(call, method, args, outcome);
+    const needsReceipt = host.effects > effects || isAsync || call.key !== undefined || unknownFor > 0;
+    if (needsReceipt) record.receipts.add(call, method, args, outcome);
+    host.isUsed = isUsed || needsReceipt; // a read does not create a room
     await presence.admitWaiting();
     return { status: 200, reply: outcome };
   } catch (error) {
     host.report(error);
-    return fail("failed", messageOf(error instanceof FunctionError ? error.cause : error));
+    const message = messageOf(error instanceof FunctionError ? error.cause : error);
+    return unknownFor ? unknown(`the method threw (${message})`) : fail("failed", message);
   }
 }
 

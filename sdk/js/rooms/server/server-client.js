@@ -1,6 +1,6 @@
 // @trunkline/rooms/server calls the methods of typed rooms from your own servers, over HTTP. server-calls.js is the other end.
 
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fetchRoom } from "@trunkline/backend";
 import { withAnyName } from "../page/game.js";
@@ -65,6 +65,11 @@ function checkKey(key) {
   return text;
 }
 
+/** Nodes tell a call that crashes backends from healthy ones by its URL. @param {string} method @param {unknown[]} args */
+function pathOf(method, args) {
+  return `/call?${new URLSearchParams({ method, args: createHash("sha256").update(JSON.stringify(args)).digest("hex").slice(0, 16) })}`;
+}
+
 /** Sends calls, and retries each under the same identity until its room responds. */
 class Client {
   #id = randomBytes(9).toString("base64url");
@@ -103,13 +108,13 @@ class Client {
 
   /** @param {Use} use @param {number} n @param {Set<number>} open @returns {Promise<ServerReply>} */
   async #retry({ room, method, args, key, region }, n, open) {
-    const deadline = performance.now() + this.#timeout;
+    const deadline = performance.now() + this.#timeout, path = pathOf(method, args);
     let unknownSince;
     for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
       const now = performance.now(), within = Math.max(Math.ceil(deadline - now), 1), [oldest] = open;
       const identity = key === undefined ? { client: this.#id, n, settled: oldest - 1, within } : { key };
       const body = JSON.stringify({ method, args, ...identity, unknownFor: unknownSince && Math.ceil(now - unknownSince) });
-      const { reply, problem, mayHaveRun, isFinal, cause } = await this.#send(room, region, body, Math.min(within, ATTEMPT_MS + this.#timeout - within));
+      const { reply, problem, mayHaveRun, isFinal, cause } = await this.#send(room, path, region, body, Math.min(within, ATTEMPT_MS + this.#timeout - within));
       if (reply) return reply;
 
       if (mayHaveRun) unknownSince ??= now;
@@ -121,14 +126,14 @@ class Client {
   }
 
   /**
-   * @param {string} room @param {string | undefined} region @param {string} body @param {number} ms
+   * @param {string} room @param {string} path @param {string | undefined} region @param {string} body @param {number} ms
    * @returns {Promise<{ reply?: ServerReply, problem?: string, mayHaveRun?: boolean, isFinal?: boolean, cause?: Error }>}
    */
-  async #send(room, region, body, ms) {
+  async #send(room, path, region, body, ms) {
     const [url] = this.#nodes, init = { method: "POST", body, redirect: /** @type {const} */ ("manual"), signal: AbortSignal.timeout(ms) };
     let result;
     try {
-      const response = await fetchRoom({ ...this.#access, url, region }, room, "/call", init);
+      const response = await fetchRoom({ ...this.#access, url, region }, room, path, init);
       result = readResponse(response.status, await response.text());
     } catch (error) {
       const cause = /** @type {Error & { code?: string, cause?: Error & { code?: string } }} */ (error), { code = "", message } = cause.cause ?? cause;
