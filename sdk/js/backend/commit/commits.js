@@ -384,7 +384,7 @@ export class Committer {
 
   /**
    * Logs and counts the error of a commit that no caller waits for. It abandons the room after MAX_INVALID_SAVES failures that are not the
-   * bucket's, and releases an abandoned room. If a healthy bucket keeps rejecting only this room, it asks the node to move the room.
+   * bucket's or one oversized save, and releases an abandoned room. If a healthy bucket keeps rejecting only this room, it asks for a move.
    * @param {unknown} error
    */
   #handleFailure(error) {
@@ -392,7 +392,8 @@ export class Committer {
     if (phase === "gone") return; // `saveLast` follows
 
     if (!store?.hasThrown(error)) this.#invalidSaves++;
-    if (this.#invalidSaves >= MAX_INVALID_SAVES) { // the room is about to pause, and no handler could then repair its content
+    const isHopeless = this.#invalidSaves >= MAX_INVALID_SAVES || this.#room.unsavable.isTooLarge; // each retry would serialize it all again
+    if (isHopeless) { // the room is about to pause, and no handler could then repair its content
       this.#room.trace.reportFailure("save");
       this.#stored.abandon();
       this.#room.unsavable.gaveUp();

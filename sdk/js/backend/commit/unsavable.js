@@ -17,6 +17,8 @@ const MEMORY_MS = 60_000;
  * the room is abandoned. sdk/unsavable.go is the Go counterpart.
  */
 export class UnsavableSearch {
+  /** Whether the last result of `save` exceeded the size limit. */
+  isTooLarge = false;
   #room;
   #router;
   /** The messages that may have made `save` fail before this load, or undefined if no search has begun. @type {Candidates | undefined} */
@@ -100,7 +102,8 @@ export class UnsavableSearch {
    * @template {{ length: number }} Content @param {Content} content
    */
   checkContent(content) {
-    if (content.length > MAX_RECORD) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
+    this.isTooLarge = content.length > MAX_RECORD;
+    if (this.isTooLarge) throw new RangeError(`the result of save has ${content.length} bytes, and exceeds the limit of 64 MiB: save less content`);
     this.#cause = undefined;
     this.#next = undefined;
     return content;

@@ -30,7 +30,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {Moment} [moment] what a read-only function sees instead of the current room
  */
 /** A function to run. `create` has rules of its own. @typedef {Invocation & Action} Step */
-/** @typedef {{ rejoinWait: number, functionTimeout?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
+/** @typedef {{ rejoinWait: number, functionTimeout?: number, maxMessage?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
 
 /** The size limit of a call's result as JSON, in bytes, because results are kept for retries. The answer to an `ask` is exempt. */
 const MAX_RESULT = 32 << 10;
@@ -192,6 +192,7 @@ export class Host {
 
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
       if (run.access !== "read") checkResult(value);
+      if (run.events.length) checkEvents(run.events, this.settings.maxMessage);
       if (run.access === "write") this.#apply(run);
       return { value };
     } catch (error) {

@@ -39,6 +39,20 @@ const MAX_REPLIES = 256 << 10;
 /** This many replies are within MAX_REPLIES, or close enough, whatever their size. */
 const FEW_REPLIES = 8;
 
+/** The default of the backend's option `maxMessage`. */
+const MAX_MESSAGE = 15 << 20;
+
+/** Throws unless one function's events fit into a message for each user. @param {Emitted[]} events @param {number} [maxMessage] */
+export function checkEvents(events, maxMessage = MAX_MESSAGE) {
+  /** By recipient, which is undefined for all users. @type {Map<string | undefined, number>} */
+  const sizes = new Map();
+  for (const { message, user } of events) sizes.set(user, (sizes.get(user) ?? 0) + Buffer.byteLength(JSON.stringify(message)) + 1);
+  const shared = '{"events":[}'.length + (sizes.get(undefined) ?? 0);
+  for (const [user, size] of sizes) {
+    if (shared + (user === undefined ? 0 : size) > maxMessage) throw new RangeError(`the events exceed the backend's maxMessage of ${maxMessage} bytes; send less data`);
+  }
+}
+
 /** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
 export class Publisher {
   #room;

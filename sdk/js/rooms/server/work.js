@@ -2,6 +2,7 @@
 
 import { Refusal } from "../shared/errors.js";
 import { copyJSON } from "../shared/json.js";
+import { checkEvents } from "./publisher.js";
 import { MisuseError, Run } from "./run.js";
 /** @import { Host } from "./host.js" */
 /** @import { Moment } from "./run.js" */
@@ -28,7 +29,9 @@ class WorkRun extends Run {
   emit(event, data, user) {
     super.emit(event, data, user);
     const events = this.events.splice(0);
-    if (!this.#signal.aborted) this.#host.publisher.notify({ events });
+    if (this.#signal.aborted) return;
+    checkEvents(events, this.#host.settings.maxMessage);
+    this.#host.publisher.notify({ events });
   }
 }
 
