@@ -39,8 +39,8 @@ const LARGE_ROOM = 64 << 10;
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`
- *   and `log` as to `serve`
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "maxMessage" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
+ *   `maxMessage` and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
 export function handlersOf(rooms, options = {}) {
@@ -64,7 +64,7 @@ export function handlersOf(rooms, options = {}) {
 
   recordBuiltins();
   const reporter = new Reporter(log, onError, inspect ? new RecentErrors() : undefined);
-  const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], inspect, reporter };
+  const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], inspect, reporter, maxMessage: options.maxMessage };
   const typed = [...names].map(([Class, name]) => [name, handlersOfKind(new Kind(name, Class, names), settings)]);
   return { kinds: { ...rooms, ...Object.fromEntries(typed) } };
 }
