@@ -10,7 +10,7 @@ var crashMutants = []mutant{
 	{"a late silence proves nothing", "internal/protocol/crashes/crash.go", "return !r.hasBlocked(end)", "return false", "internal/protocol/crashes", "ChanceExplains"},
 	{"a probe tells a pause from a block", "edge/owner/by_trace.go", "record.IsTry(call) {", "record.IsTry(call) && false {", "edge", "PauseAfterTheStart"},
 	{"chance explains only a few crashes", "internal/protocol/crashes/crash.go", "r.Crashes >= maxChanceHits || ", "", "internal/protocol/crashes", "ChanceExplains"},
-	{"a suspected load waits for its try", "internal/protocol/crashes/case.go", "isLoadOrAlarm || c == r.Suspect", "isLoadOrAlarm && false || c == r.Suspect", "internal/protocol/crashes", "StopsFour"},
+	{"a suspected load waits for its try", "internal/protocol/crashes/case.go", "isLoadOrAlarm || c.repeats", "isLoadOrAlarm && false || c.repeats", "internal/protocol/crashes", "StopsFour"},
 	{"one crash in a tick postpones no room", "internal/protocol/crashes/case.go", "r.Crashes > 1 ||", "r.Crashes > 0 ||", "internal/protocol/crashes", "DuringTicks"},
 	{"suspects start at different times", "internal/protocol/crashes/case.go", "if c.Rank > 0 {", "if false {", "internal/protocol/crashes", "SlowCall"},
 	{"a call that ends is cleared", "internal/protocol/crashes/record.go", "if !r.suspects(c) {", "if true {", "internal/protocol/crashes", "IsCleared"},
