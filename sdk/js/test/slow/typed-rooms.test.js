@@ -127,6 +127,7 @@ test("a post waits for the release that brings its method", async (t) => {
 
 test("an asked method answers or refuses, and can neither change its room nor be a call or a hook", async (t) => {
   const game = await start(t, { box: Box }, { allowFailures: true }), box = game.as("ann").box("a");
+  await game.as("bob").box("b").joined; // an ask alone would not store the room
   assert.deepEqual(await box.peek(["b", "double"]), { owner: "b", twice: 4 });
   await assert.rejects(box.peek(["b", "deny"]), { code: "secret" });
   const logged = { steal: /box\.steal, which may only read, has thrown/, view: /no method "view"/, send: /no method/, delete: /no method/, constructor: /no method/ };
