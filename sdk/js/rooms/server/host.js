@@ -6,8 +6,7 @@ import { askRoom } from "./ask.js";
 import { BuiltinWatch } from "./builtins.js";
 import { storeOnceCreated } from "./first-life.js";
 import { Presence } from "./presence.js";
-import { Publisher } from "./publisher.js";
-import { RateLimits } from "./rate-limits.js";
+import { Publisher, checkEvents } from "./publisher.js";
 import { RoomRecord } from "./record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
 import { Run, callerOf } from "./run.js";
@@ -31,7 +30,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {Moment} [moment] what a read-only function sees instead of the current room
  */
 /** A function to run. `create` has rules of its own. @typedef {Invocation & Action} Step */
-/** @typedef {{ rejoinWait: number, functionTimeout?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
+/** @typedef {{ rejoinWait: number, functionTimeout?: number, maxMessage?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
 
 /** The size limit of a call's result as JSON, in bytes, because results are kept for retries. The answer to an `ask` is exempt. */
 const MAX_RESULT = 32 << 10;
@@ -44,11 +43,10 @@ export const isCopy = (room) => room.epoch === 0n;
 
 /** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
 export class Host {
-  /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
-  hasReadConnection = false;
+  /** Set when a function reads a value that a copy has to make up, such as `this.sessions`. Only a dry run resets and reads it. */
+  hasReadPlaceholder = false;
   /** Counts the functions that have had any effect. */
   effects = 0;
-  rateLimits = new RateLimits();
   #timeout;
   #hasReportedLateUse = false;
 
@@ -61,7 +59,7 @@ export class Host {
     this.kind = kind;
     this.room = room;
     this.settings = settings;
-    /** Whether the room was stored or has run a function, unlike one that was only loaded for a misspelled name. */
+    /** Whether the room was stored or has run a function, unlike one that was only read or was loaded for a misspelled name. */
     this.isUsed = Boolean(room.saved);
     this.isCopy = isCopy(room);
     this.#timeout = functionTimeout;
@@ -71,10 +69,14 @@ export class Host {
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
       sessions: () => {
-        this.hasReadConnection = true;
+        this.hasReadPlaceholder = true;
         return room.sessions;
       },
-      ask: (target, question, run) => askRoom(this, target, question, run),
+      ask: async (target, question, run) => {
+        // A placeholder could make the real target throw, which would count against the release.
+        if (this.isCopy && this.hasReadPlaceholder) throw new Error("a dry run cannot ask another room after it has read a placeholder");
+        return askRoom(this, target, question, run);
+      },
       warn: (name, topic, text) => reporter.warn(`${kind.name}.${name}`, topic, text),
       runAfterEnd: (ended) => this.#runAfterEnd(ended),
     };
@@ -82,6 +84,7 @@ export class Host {
     /** @type {Instance} */
     this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.surroundings));
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
+    this.rateLimits = this.record.rateLimits;
     /** When the room was loaded, if it may have replaced a deleted room then. */
     this.replacedAt = storeOnceCreated(this) ? performance.now() : -Infinity;
     /** @type {Alarm} */
@@ -189,6 +192,7 @@ export class Host {
 
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
       if (run.access !== "read") checkResult(value);
+      if (run.events.length) checkEvents(run.events, this.settings.maxMessage);
       if (run.access === "write") this.#apply(run);
       return { value };
     } catch (error) {
