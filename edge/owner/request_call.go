@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -16,7 +17,8 @@ import (
 // Its arguments are the query and the Idempotency-Key, because the body has not arrived when the node clears a request.
 func requestCall(user string, head *wire.RequestHead) crashes.Call {
 	path, query, _ := strings.Cut(string(head.Target), "?")
-	endpoint := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", user, head.Method, path, roomMethodIn(query)))
+	caller := entrance.CallerKey(user, head.Flags&wire.RequestServer != 0)
+	endpoint := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q", caller, head.Method, path, roomMethodIn(query)))
 	args := sha256.Sum256(fmt.Appendf(nil, "%q %q", query, head.Headers.Get("Idempotency-Key")))
 	return crashes.Call{Handler: wire.HandlerRequest, Source: [16]byte(endpoint[:]), Index: max(binary.BigEndian.Uint64(args[:]), 1)}
 }

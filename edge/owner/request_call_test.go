@@ -43,3 +43,12 @@ func TestRequestsShareAnEndpointIfOnlyTheirArgumentsDiffer(t *testing.T) {
 		}
 	}
 }
+
+func TestPlayerNamedServerIsNotBlamedWithTheServers(t *testing.T) {
+	head := wire.RequestHead{Method: []byte("POST"), Target: []byte("/call")}
+	ofPlayer := requestCall("server", &head)
+	head.Flags = wire.RequestServer
+	if requestCall("server", &head).Source == ofPlayer.Source {
+		t.Error("the two share an endpoint")
+	}
+}

@@ -2,6 +2,7 @@ package crashes
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -40,6 +41,10 @@ func (r *Report) AddTimeout(t Timeout, record Record, end End) {
 	isRepeat := record.HasTimedOut() && !record.Lifted
 	if !isRepeat {
 		record = Record{Room: record.Room, Fatal: record.Fatal}
+	}
+
+	if isRepeat && slices.ContainsFunc(record.Fatal[:], t.Call.sharesEndpoint) {
+		t.Call.Index = 0 // refuses the endpoint, whatever the arguments
 	}
 
 	record.Blames = min(record.Blames+1, maxBlames)

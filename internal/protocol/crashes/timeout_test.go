@@ -81,6 +81,21 @@ func TestRepeatedTimeoutsRefuseTheSenderAndThenTheRoom(t *testing.T) {
 	}
 }
 
+// Proves rule 16.12.
+func TestSecondTimeoutOfAnEndpointRefusesAllItsRequests(t *testing.T) {
+	l := &Log{Backends: liveBackends{}}
+	request := func(endpoint byte, args uint64) Call {
+		return Call{Handler: wire.HandlerRequest, Source: [16]byte{endpoint}, Index: args}
+	}
+	for i, want := range []bool{false, true} {
+		now := start.Add(time.Duration(i) * time.Minute)
+		c := timeOut(l, wire.BackendID(i+1), request('a', uint64(i+1)), End{At: now})
+		if c.Refuses(request('a', 9), 5, "", now) != want || c.Refuses(request('b', 1), 5, "", now) {
+			t.Errorf("after timeout %d, the room has the case %+v", i+1, c)
+		}
+	}
+}
+
 // Proves rule 16.6.
 func TestDevDropsABlockingMessageButRefusesNothing(t *testing.T) {
 	l, end := &Log{Backends: liveBackends{}}, End{At: start, OnlySuspects: true}
