@@ -36,6 +36,7 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
 	}
 
+	warnOfOpenedPaths := checkLastExclusiveRoute(ctx, w, client, app, host)
 	route, err := client.SetRoute(ctx, app, admin.RouteRequest{
 		Host: c.Host, Rules: c.Rules(), DefaultRoom: c.DefaultRoom, Login: c.Login, Exclusive: c.Exclusive, FrameAncestors: c.Origins(),
 	})
@@ -50,6 +51,9 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		defer warnOfOtherRoutes(ctx, w, client, app)
 	}
 	defer warnOfOpenRooms(w, route)
+	if !route.Exclusive {
+		defer warnOfOpenedPaths()
+	}
 
 	return c.print(w, route, func(t io.Writer) {
 		writeRow(t, "host", route.Host)
@@ -68,6 +72,22 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 			writeRow(t, "The order needs a DNS record that leads the host to the nodes. If you add one later, repeat this command to order at once.")
 		}
 	})
+}
+
+// checkLastExclusiveRoute must precede a change to a host's route. It returns a function to call if the change leaves the host without
+// --exclusive, which warns if no other route keeps /room/ and /agent/ closed.
+func checkLastExclusiveRoute(ctx context.Context, w *cli, client *admin.Client, app appID, host string) (warn func()) {
+	list, err := client.Routes(ctx, app)
+	exclusive := slices.DeleteFunc(list.Routes, func(r admin.HostRoute) bool { return !r.Exclusive })
+	return func() {
+		switch {
+		case err != nil:
+			w.warn("cannot check whether the app still has an exclusive route; run 'trunkline apps route list': " + err.Error())
+		case len(exclusive) == 1 && exclusive[0].Host == host:
+			w.warn(host + " was the app's only exclusive route, so /room/ and /agent/ are now open to its clients; " +
+				"to close them, set a route with --exclusive")
+		}
+	}
 }
 
 // warnOfOtherRoutes warns of each route of the app that still opens its rooms, although a wildcard route now gives each room its own host.
@@ -127,6 +147,11 @@ type routeDeleteCommand struct {
 }
 
 func (c *routeDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	host, _ := hostroute.ParseRouteHost(c.Host) // an invalid host is left for the node to report
+	warnOfOpenedPaths := checkLastExclusiveRoute(ctx, w, client, app, host)
 	err := client.DeleteRoute(ctx, app, c.Host)
+	if err == nil {
+		defer warnOfOpenedPaths()
+	}
 	return c.printResult(w, map[string]string{"appId": app, "deleted": c.Host}, err, func(t io.Writer) { writeRow(t, "deleted", c.Host) })
 }

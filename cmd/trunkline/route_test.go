@@ -81,3 +81,30 @@ func TestRouteCommandsWarnOfAMissingCertificate(t *testing.T) {
 		t.Errorf("route list: %s", out)
 	}
 }
+
+func TestRouteCommandsWarnWhenTheyOpenTheRoomPaths(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	a.mustRun(t, "", "apps", "create", "shop")
+	for _, step := range []struct {
+		command string
+		warns   bool
+	}{
+		{"set shop a.example.com --default-room home", false},
+		{"set shop a.example.com --default-room home --exclusive", false},
+		{"set shop a.example.com --default-room hall --exclusive", false},
+		{"set shop b.example.com --default-room home", false},
+		{"set shop A.example.com. --default-room home --json", true},
+		{"set shop a.example.com --default-room home --exclusive", false},
+		{"set shop b.example.com --default-room home --exclusive", false},
+		{"set shop a.example.com --default-room home", false},
+		{"delete shop a.example.com", false},
+		{"delete shop B.example.com", true},
+	} {
+		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
+		status := runCLI(t, term, strings.Fields("apps route "+step.command)...)
+		if status != exitOK || strings.Contains(term.err.String(), "are now open") != step.warns {
+			t.Errorf("%s: status %d: %s", step.command, status, term.err.String())
+		}
+	}
+}

@@ -35,11 +35,15 @@ func (c *webhookSetCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 		return err
 	}
 
+	former, _ := client.Webhook(ctx, app) // fails if the app has none
 	hook, err := client.SetWebhook(ctx, app, admin.WebhookRequest{URL: cmp.Or(c.URL, url), Kinds: c.Kind, Secret: secret})
 	if err != nil {
 		return err
 	}
 	defer warnOfWebhookGaps(w, hook)
+	if len(former.Kinds) > 0 && len(c.Kind) == 0 {
+		defer w.warn("the webhook now gets all kinds of events; to limit it again, repeat the command with --kind " + strings.Join(former.Kinds, ","))
+	}
 	return c.print(w, hook, func(t io.Writer) { writeWebhook(t, hook) })
 }
 

@@ -38,3 +38,21 @@ func TestWebhookCommandsNeverShowTheURLOrAnOldSecret(t *testing.T) {
 	a.mustRun(t, "", "apps", "webhook", "remove", "shop")
 	a.mustFail(t, "has no webhook", "apps", "webhook", "test", "shop")
 }
+
+func TestWebhookSetWarnsWhenItDropsTheFilter(t *testing.T) {
+	t.Parallel()
+	receiver := httptest.NewServer(http.NotFoundHandler())
+	defer receiver.Close()
+	a := startNode(t, "dev")
+	a.mustRun(t, "", "apps", "create", "shop")
+	for i, step := range []struct {
+		flags string
+		warns bool
+	}{{"", false}, {"--kind joined", false}, {"--kind left", false}, {"", true}, {"", false}} {
+		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
+		status := runCLI(t, term, strings.Fields("apps webhook set shop "+receiver.URL+" "+step.flags)...)
+		if status != exitOK || strings.Contains(term.err.String(), "repeat the command with --kind") != step.warns {
+			t.Errorf("step %d: status %d: %s", i, status, term.err.String())
+		}
+	}
+}
