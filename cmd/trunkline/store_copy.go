@@ -82,12 +82,26 @@ func (c *storeCopyCommand) copy(ctx context.Context, w *cli, source, target list
 			w.warn("cannot read one snapshot, because " + err.Error() + "; connect directly, or use PgBouncer's transaction mode")
 		case err != nil:
 			return storecopy.Result{}, adviseOnPostgres(ctx, database, err)
+		case isUnresponsive(ctx, target): // it responded before the snapshot began
+			snapshot.close()
+			w.warn("cannot read one snapshot, because the target gets no connection meanwhile; connect directly, or enlarge the pooler's pool")
 		default:
 			defer snapshot.close()
 			job.Source, job.SourceIsSnapshot = snapshot, true
 		}
 	}
 	return job.Run(ctx)
+}
+
+// isUnresponsive reports whether a bucket is a database that cannot run a statement, as when a snapshot holds its pooler's only connection.
+func isUnresponsive(ctx context.Context, bucket listableBucket) bool {
+	database, isDatabase := bucket.(store.Postgres)
+	if !isDatabase {
+		return false
+	}
+	limited, cancel := context.WithTimeout(ctx, postgresTimeout)
+	defer cancel()
+	return database.DB.PingContext(limited) != nil && ctx.Err() == nil
 }
 
 func (c *storeCopyCommand) locations() (from, to storeLocation, err error) {

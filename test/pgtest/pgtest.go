@@ -134,6 +134,7 @@ func (s *Server) StartBouncer(ctx context.Context) (url string, err error) {
 // With server_round_robin, consecutive transactions of a client use different connections even without load.
 const bouncerConfig = `[databases]
 statements = host=%[1]s port=%[2]s dbname=postgres pool_mode=statement
+single = host=%[1]s port=%[2]s dbname=postgres pool_size=1
 * = host=%[1]s port=%[2]s
 [pgbouncer]
 listen_addr = %s

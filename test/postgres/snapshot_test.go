@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -175,5 +176,29 @@ func TestBackupThroughAPoolerWithoutTransactionsWarns(t *testing.T) {
 	output, err := copyStore(t, address.String(), t.TempDir())
 	if err != nil || !strings.Contains(output, "allows no transactions") || !strings.Contains(output, "lost or duplicated") {
 		t.Errorf("got %v: %s", err, output)
+	}
+}
+
+func TestCopyWithinOnePoolNeedsTwoConnectionsForASnapshot(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	bucket := store.Postgres{DB: openDB(t, server.URL), Prefix: "counter"}
+	_, err := store.Check(t.Context(), bucket)
+	harness.Check(t, err)
+	writer, _, err := store.Open(t.Context(), bucket, 1, 1)
+	harness.Check(t, err)
+	harness.Check(t, writer.Commit(t.Context(), store.State{Content: []byte("saved")}))
+	address, err := url.Parse(startBouncer(t, server))
+	harness.Check(t, err)
+
+	for pool, want := range map[string]string{"postgres": "is consistent", "single": "(?s)enlarge the pooler's pool.*lost or duplicated"} {
+		address.Path, bucket.Prefix = "/"+pool, "backup-"+pool
+		output, err := copyStore(t, address.String(), address.String(), "--to-prefix", bucket.Prefix)
+		if err != nil || !regexp.MustCompile(want).MatchString(output) {
+			t.Fatalf("through the pool %s: %v: %s", pool, err, output)
+		}
+		if room, err := store.ReadRoom(t.Context(), bucket, "1"); err != nil || string(room.Content) != "saved" {
+			t.Errorf("the copy through the pool %s has %q, %v", pool, room.Content, err)
+		}
 	}
 }
