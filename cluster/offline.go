@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
@@ -208,6 +209,14 @@ func (o *offlineNode) takeOverTable() error {
 		return o.resetTable()
 	}
 	return err
+}
+
+// ReturnToOwner gives the files that Recover or RestoreSnapshot has written as root to the data directory's owner. Call it after a failure
+// or a dry run too.
+func ReturnToOwner(root string) error {
+	return osfile.ReturnToOwner(root, func(name string) bool {
+		return name == raftDir || name == nodeDir || name == restoringFile || strings.HasPrefix(name, originalDir)
+	})
 }
 
 // offlineNode gives Recover and RestoreSnapshot access to the data directory of a stopped node.

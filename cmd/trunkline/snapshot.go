@@ -194,7 +194,7 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 	}
 	defer func() { _ = f.Close() }()
 	done, err := cluster.RestoreSnapshot(cfg, f)
-	if err != nil {
+	if err := errors.Join(err, cluster.ReturnToOwner(c.DataDir)); err != nil {
 		return fmt.Errorf("restore %s: %w", c.File, err)
 	}
 
@@ -234,8 +234,13 @@ type recoverCommand struct {
 	dataDirFlag
 }
 
+func (c *recoverCommand) run(apply bool) (cluster.RecoverReport, error) {
+	report, err := cluster.Recover(cluster.RecoverConfig{DataDir: c.DataDir, Apply: apply})
+	return report, errors.Join(err, cluster.ReturnToOwner(c.DataDir))
+}
+
 func (c *recoverCommand) Run(w *cli) error {
-	found, err := cluster.Recover(cluster.RecoverConfig{DataDir: c.DataDir})
+	found, err := c.run(false)
 	if err != nil {
 		return err
 	}
@@ -254,7 +259,7 @@ func (c *recoverCommand) Run(w *cli) error {
 		return err
 	}
 
-	done, err := cluster.Recover(cluster.RecoverConfig{DataDir: c.DataDir, Apply: true})
+	done, err := c.run(true)
 	return c.printResult(w, done, err, func(t io.Writer) {
 		writeRow(t, "recovered", fmt.Sprintf("%s, generation %d", done.Node, done.NewGeneration))
 		writeRow(t, restartHint)

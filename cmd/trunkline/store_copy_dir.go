@@ -51,53 +51,12 @@ func liesInside(path, dir string) bool {
 	return false
 }
 
-// returnToOwner gives the files that root has written into a store to the owner of the store's directory, because a backend could not
-// read them otherwise. It covers the files of an interrupted run too. It acts only on a directory, and only if this process runs as root.
+// returnToOwner gives the files that root has written into a directory store to the directory's owner. The folder "store" sorts last, so no
+// backend starts before it can read all rooms.
 func returnToOwner(bucket store.Bucket) error {
 	dir, isDir := bucket.(store.Dir)
-	if !isDir || os.Geteuid() != 0 {
+	if !isDir {
 		return nil
 	}
-
-	root, err := os.OpenRoot(string(dir))
-	if err != nil { // the copy has already reported this error
-		return nil
-	}
-	defer root.Close()
-
-	top, err := root.Stat(".")
-	if err != nil {
-		return err
-	}
-	user, group, _ := osfile.Owner(top)
-	if user == 0 {
-		return nil
-	}
-
-	// Change the owner of root's files in the rooms' folders and in the folder "store", and skip all other folders. The walk reaches
-	// "store" last, so no backend starts before it can read all rooms.
-	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
-		folder, _, _ := strings.Cut(path, "/")
-		isOfStore := folder == "store" || strings.HasPrefix(folder, "room-")
-		if err == nil && isOfStore {
-			err = chownFromRoot(root, path, user, group)
-		} else if err == nil && path != "." && entry.IsDir() {
-			return fs.SkipDir
-		}
-		if errors.Is(err, fs.ErrNotExist) { // a backend has deleted it
-			return nil
-		}
-		return err
-	})
-}
-
-func chownFromRoot(root *os.Root, path string, user, group int) error {
-	info, err := root.Lstat(path)
-	if err != nil {
-		return err
-	}
-	if owner, _, _ := osfile.Owner(info); owner != 0 {
-		return nil
-	}
-	return root.Lchown(path, user, group)
+	return osfile.ReturnToOwner(string(dir), func(folder string) bool { return folder == "store" || strings.HasPrefix(folder, "room-") })
 }
