@@ -1,5 +1,5 @@
 // Runs a Trunkline node, the backend and Vite. --port sets Vite's port, --host exposes the game to your network, and --inspect lets a
-// debugger attach to the backend. --lag, --jitter and --loss make the node simulate a bad network.
+// debugger attach to the backend. --lag, --jitter and --loss make the node simulate a bad network, and --bind-addr sets its address.
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -10,7 +10,7 @@ import { findProgram, missingProgram } from "./deploy/program.ts";
 
 const flag = { type: "boolean" } as const;
 const text = { type: "string" } as const;
-const options = { host: flag, port: text, inspect: flag, lag: text, jitter: text, loss: text };
+const options = { host: flag, port: text, inspect: flag, lag: text, jitter: text, loss: text, "bind-addr": text };
 const { host, port = "5173", inspect, ...network } = parseArgs({ options }).values;
 
 const portsFile = `.trunkline/ports-${process.pid}.json`;
