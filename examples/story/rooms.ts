@@ -30,7 +30,7 @@ export class Board extends Room {
     delete this.state.names[this.user];
   }
 
-  /** Pages cannot reach an ordinary method. The payment webhook calls this one. */
+  /** Pages cannot reach an ordinary method. A customer's room posts to this one. */
   credit(user: string, amount: number) {
     this.state.credits[user] = (this.state.credits[user] ?? 0) + amount;
   }
@@ -79,6 +79,20 @@ export class Board extends Room {
   }
 }
 
+/** Receives one user's payments. A room keeps only its latest idempotency keys, so other users' orders must not share it. */
+export class Customer extends Room {
+  state = { bought: 0 };
+
+  join() {
+    return refuse("private");
+  }
+  // The key and the post are saved together, and a post arrives exactly once.
+  pay(credits: number) {
+    this.state.bought += credits;
+    this.post(Board).credit(this.id, credits);
+  }
+}
+
 /** One room per user name stands in for a database table. Only the web server uses it. */
 export class Account extends Room {
   state: { user: string; passwordHash: string; role: Role } = { user: "", passwordHash: "", role: "member" };
@@ -97,4 +111,4 @@ export class Account extends Room {
   }
 }
 
-export const rooms = { board: Board, account: Account };
+export const rooms = { board: Board, customer: Customer, account: Account };

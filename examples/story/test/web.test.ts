@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { startGame } from "@trunkline/rooms/testing";
 import { deliver } from "../mocks/provider.ts";
-import { Board, rooms } from "../rooms.ts";
+import { Customer, rooms } from "../rooms.ts";
 import { createApp } from "../web/app.ts";
 import { listen } from "./listen.ts";
 
@@ -16,7 +16,10 @@ async function start(t: TestContext, options = {}) {
   const url = await listen(t, createApp(game.server, settings));
   const post = (path: string, body = {}, cookie = "") =>
     fetch(url + path, { method: "POST", headers: { "Content-Type": "application/json", cookie }, body: JSON.stringify(body) });
-  const credits = () => game.do("board", "", ({ state }) => state.credits[paid.order.user] ?? 0);
+  const credits = async () => {
+    await game.awaitPosts();
+    return game.do("board", "", ({ state }) => state.credits[paid.order.user] ?? 0);
+  };
   return { game, post, credits, webhook: `${url}/webhook` };
 }
 
@@ -49,6 +52,11 @@ test("an order is credited once, also through a crash", async (t) => {
   assert.deepEqual([await deliver(webhook, SECRET, paid), await credits()], [204, 5]);
 });
 
+test("users share no idempotency keys, so one cannot evict another's", async (t) => {
+  const { webhook, credits } = await start(t), sameId = { ...paid, order: { ...paid.order, user: crypto.randomUUID() } };
+  assert.deepEqual([await deliver(webhook, SECRET, sameId), await deliver(webhook, SECRET, paid), await credits()], [204, 204, 5]);
+});
+
 test("the webhook credits nothing for a bad signature, an old request, an invalid order or another event", async (t) => {
   const { post, webhook, credits } = await start(t);
   assert.equal((await post("/webhook", paid)).status, 401);
@@ -60,13 +68,13 @@ test("the webhook credits nothing for a bad signature, an old request, an invali
 });
 
 test("a bug makes the provider retry, and the payment arrives after the fix", async (t) => {
-  class BrokenBoard extends Board {
-    override credit() {
+  class BrokenCustomer extends Customer {
+    override pay() {
       throw new Error("a bug");
     }
   }
   const { game, webhook, credits } = await start(t, { allowFailures: true });
-  await game.crash({ ...rooms, board: BrokenBoard });
+  await game.crash({ ...rooms, customer: BrokenCustomer });
   assert.equal(await deliver(webhook, SECRET, paid), 503);
   await game.crash(rooms);
   assert.deepEqual([await deliver(webhook, SECRET, paid), await credits()], [204, 5]);

@@ -22,7 +22,7 @@ export function payments(server: Server, { PROVIDER_URL, WEBHOOK_SECRET }: Setti
     response.sendStatus(ok ? 202 : 502);
   });
 
-  // A provider retries until it gets a 2xx status, so send one only when the credits are saved or there is nothing to do. A CallError
+  // A provider retries until it gets a 2xx status, so send one only when the payment is saved or there is nothing to do. A CallError
   // becomes status 503. The call may have succeeded nevertheless, and the key makes the retry harmless.
   router.post("/webhook", raw({ type: "application/json" }), async (request, response) => {
     if (!isSigned(request, WEBHOOK_SECRET)) return response.status(401).send("Invalid signature.");
@@ -30,7 +30,7 @@ export function payments(server: Server, { PROVIDER_URL, WEBHOOK_SECRET }: Setti
     if (notice.type !== "order.paid") return response.sendStatus(204);
 
     const { order } = Payment.parse(notice);
-    await server.board("", { key: order.id }).credit(order.user, order.credits);
+    await server.customer(order.user, { key: order.id }).pay(order.credits);
     response.sendStatus(204);
   });
 
