@@ -125,9 +125,10 @@ test("a starter's `npm test` passes", () => {
   assert.match(stdout, /\bpass [1-9]/);
 });
 
-test("a starter's `npm run dev` serves the page and the rooms until it is stopped", { timeout: 5 * 60_000 }, async (t) => {
+/** Plays at a starter's development server, stops it, and returns the address of its console. @param {string} command */
+async function playAtStarter(t, command) {
   const project = starterDirectory();
-  const dev = new Terminal("npm run dev", project);
+  const dev = new Terminal(command, project);
   t.after(() => dev.stop());
 
   let addresses;
@@ -156,4 +157,14 @@ test("a starter's `npm run dev` serves the page and the rooms until it is stoppe
 
   await dev.stop();
   for (const url of [page, nodeConsole]) assert.ok(!await responds(url), `${url} still responds`);
+  return new URL(nodeConsole);
+}
+
+test("a starter's `npm run dev` serves the page and the rooms until it is stopped", { timeout: 5 * 60_000 }, async (t) => {
+  await playAtStarter(t, "npm run dev");
+});
+
+const skip = process.platform !== "linux" && "127.0.0.2 may not be a loopback address";
+test("a starter takes the --bind-addr that a node suggests when its ports are in use", { timeout: 5 * 60_000, skip }, async (t) => {
+  assert.equal((await playAtStarter(t, "npm run dev -- --bind-addr 127.0.0.2")).hostname, "127.0.0.2");
 });
