@@ -36,14 +36,14 @@ func useRoom(t *testing.T, checkout, dir, action, pattern string) {
 	expectOutput(t, pattern, "node", "testdata/deltas.mjs", checkout, dir, action)
 }
 
-// newRoomWithDeltas returns a store whose room 1 has a delta as its newest state.
-func newRoomWithDeltas(t *testing.T, isSealed bool) string {
+// newRoomWithDeltas returns a store whose room 1 has a delta as its newest state, from the SDK of a checkout.
+func newRoomWithDeltas(t *testing.T, checkout string, isSealed bool) string {
 	dir := t.TempDir()
 	_, err := store.Check(t.Context(), store.Dir(dir))
 	harness.Check(t, err)
-	useRoom(t, root, dir, "deltas", "^undefined")
+	useRoom(t, checkout, dir, "deltas", "^undefined")
 	if isSealed {
-		useRoom(t, root, dir, "open", wholeRoom)
+		useRoom(t, checkout, dir, "open", wholeRoom)
 	}
 	return dir
 }
@@ -71,7 +71,7 @@ func rejectDeltas(t *testing.T, old oldRelease) {
 	for place, isSealed := range map[string]bool{"newest delta": false, "sealed delta": true} {
 		t.Run(place, func(t *testing.T) {
 			t.Parallel()
-			dir := newRoomWithDeltas(t, isSealed)
+			dir := newRoomWithDeltas(t, root, isSealed)
 			before := filesOfRoom(t, dir)
 			for _, mode := range []string{"", "--restore", "--move"} {
 				command := append([]string{old.trunkline, "store", "copy", "--store", dir, "--to", t.TempDir()}, strings.Fields(mode)...)
@@ -91,11 +91,31 @@ func rejectDeltas(t *testing.T, old oldRelease) {
 		})
 		t.Run(place+" after a move", func(t *testing.T) {
 			t.Parallel()
-			dir, moved := newRoomWithDeltas(t, isSealed), t.TempDir()
+			dir, moved := newRoomWithDeltas(t, root, isSealed), t.TempDir()
 			run(t, ".", harness.Binary(t), "store", "copy", "--store", dir, "--to", moved, "--move")
 			expectFromOld(t, moved, wholeRoom)
 			useRoom(t, old.checkout, moved, "commit", wholeRoom)
 			useRoom(t, root, moved, "open", wholeRoom)
 		})
+	}
+}
+
+// exchangeDeltas checks that each version's commands and SDKs read the other's deltas.
+func exchangeDeltas(t *testing.T, old oldRelease) {
+	today := oldRelease{checkout: root, trunkline: harness.Binary(t), openRoom: harness.BuildGo(t, "test/released/testdata/openroom")}
+	for way, versions := range map[string][2]oldRelease{"old to new": {old, today}, "new to old": {today, old}} {
+		writer, reader := versions[0], versions[1]
+		for place, isSealed := range map[string]bool{"newest delta": false, "sealed delta": true} {
+			t.Run(place+" from "+way, func(t *testing.T) {
+				t.Parallel()
+				dir, restored := newRoomWithDeltas(t, writer.checkout, isSealed), t.TempDir()
+				expectOutput(t, wholeRoom, reader.trunkline, "store", "show", "1", "--raw", "--store", dir)
+				run(t, ".", reader.trunkline, "store", "copy", "--store", dir, "--to", restored, "--restore")
+				useRoom(t, writer.checkout, restored, "read", wholeRoom)
+				expectOutput(t, wholeRoom, reader.openRoom, newRoomWithDeltas(t, writer.checkout, isSealed))
+				useRoom(t, reader.checkout, dir, "commit", wholeRoom)
+				useRoom(t, writer.checkout, dir, "open", wholeRoom)
+			})
+		}
 	}
 }

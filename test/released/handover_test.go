@@ -119,7 +119,7 @@ func newCounters(t *testing.T) (inGo, inJS counterProgram) {
 func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)
-	for _, commit := range testenv.Releases("d778872b", "40b94997", "ece932e9", "2b01da55") {
+	for _, commit := range testenv.Releases("d778872b", "40b94997", "ece932e9", "2b01da55", "414f93e5") {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			old := buildOldRelease(t, commit)
@@ -134,6 +134,12 @@ func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 				sendRegionalPosts(t, old)
 				passTypedRoom(t, old)
 				rejectDeltas(t, old)
+			case "414f93e5":
+				exchangePosts(t, old)
+				sendRegionalPosts(t, old)
+				passTypedRoom(t, old)
+				passTasksAndReceipts(t, old)
+				exchangeDeltas(t, old)
 			}
 		})
 	}

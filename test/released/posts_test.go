@@ -62,7 +62,7 @@ func exchangePosts(t *testing.T, old oldRelease) {
 	}
 }
 
-// sendRegionalPosts has an SDK or a node that predates the regions of posts deliver stored posts that name one.
+// sendRegionalPosts has an old SDK or node, which may predate the regions of posts, deliver stored posts that name one.
 func sendRegionalPosts(t *testing.T, old oldRelease) {
 	newGo, newJS := newCounters(t)
 	for _, c := range []struct {

@@ -50,7 +50,7 @@ func TestOlderTypeScriptProgramsWork(t *testing.T) {
 	testenv.NeedTools(t, "node")
 	script, err := filepath.Abs("testdata/typescript.test.mjs")
 	harness.Check(t, err)
-	for _, commit := range testenv.Releases("2b01da55") {
+	for _, commit := range testenv.Releases("2b01da55", "414f93e5") {
 		t.Run(commit, func(t *testing.T) {
 			old := testenv.CheckOut(t, commit)
 			linkPackages(t, old, root)
@@ -127,6 +127,16 @@ func passTypedRoom(t *testing.T, old oldRelease) {
 
 			second.Kill()
 			g.play()
+		})
+	}
+}
+
+// passTasksAndReceipts needs the packages that passTypedRoom has linked.
+func passTasksAndReceipts(t *testing.T, old oldRelease) {
+	for age, node := range map[string]string{"an old": old.trunkline, "a new": harness.Binary(t)} {
+		t.Run("tasks and receipts at "+age+" node", func(t *testing.T) {
+			t.Parallel()
+			run(t, ".", "env", "TRUNKLINE="+node, "node", "testdata/typed-mix.test.mjs", old.checkout)
 		})
 	}
 }

@@ -8,6 +8,8 @@ import { test } from "node:test";
 
 const TEMPLATES = "cmd/trunkline/starter/templates";
 const PROJECTS = [`${TEMPLATES}/four-in-a-row`, `${TEMPLATES}/shooter`, "examples/trade"];
+/** The parts of the story example that need no Express. Releases before 0.7.0 lack them. */
+const STORY_FILES = ["backend", "page", "promote"].map((name) => `examples/story/${name}.ts`);
 
 /** @param {string} path */
 const read = (path) => readFileSync(path, "utf8");
@@ -18,18 +20,30 @@ function run(program, ...args) {
   assert.equal(status, 0, `${error ?? ""}${stdout}${stderr}`);
 }
 
+/** Counts a declaration's type parameters. @param {string} text what follows the opening angle bracket */
+function countParameters(text) {
+  let depth = 0, count = 1;
+  for (const character of text.replaceAll("=>", "")) {
+    if ("<{[(".includes(character)) depth++;
+    else if (">}])".includes(character)) depth--;
+    else if (character === "," && depth === 0) count++;
+    if (depth < 0) break;
+  }
+  return count;
+}
+
 /**
  * Returns a module that compiles only if an entry point still exports each of its types, with all of their members.
  * @param {string} specifier @param {string} declarations the path of the release's .d.ts file
  */
 function typeChecks(specifier, declarations) {
-  const types = [...read(declarations).matchAll(/^export (?:type|interface|declare class) (\w+)(<)?/gm)];
+  const types = [...read(declarations).matchAll(/^export (?:type|interface|declare class) (\w+)(?:<(.*))?/gm)];
   return [
     `import type * as Old from "../${declarations}";`,
     `import type * as New from "${specifier}";`,
     "type None<Missing extends never> = Missing;",
-    ...types.map(([, name, isGeneric]) => {
-      const type = isGeneric ? `${name}<any>` : name;
+    ...types.map(([, name, parameters]) => {
+      const type = parameters ? `${name}<${Array(countParameters(parameters)).fill("any")}>` : name;
       return `type Check${name} = None<Exclude<keyof Old.${type}, keyof New.${type}>>;`;
     }),
   ].join("\n");
@@ -51,8 +65,10 @@ test("the exported types remain, and the starters and examples compile", () => {
   for (const starter of PROJECTS.filter((project) => project.startsWith(TEMPLATES))) {
     for (const part of ["server", "web"]) cpSync(`${TEMPLATES}/shared/${part}`, `${starter}/${part}`, { recursive: true });
   }
-  writeFileSync("checks/untyped.d.ts", ["pg", "ws", "react-dom/client"].map((name) => `declare module "${name}";`).join("\n"));
-  writeFileSync("tsconfig.json", JSON.stringify({ ...JSON.parse(read(`${TEMPLATES}/shared/tsconfig.json`)), include: ["checks", ...PROJECTS] }));
+  writeFileSync("checks/untyped.d.ts", ["ws", "react-dom/client"].map((name) => `declare module "${name}";`).join("\n"));
+  writeFileSync("checks/pg.d.ts", 'declare module "pg" { const pg: Record<"Pool" | "Client", new (options: any) => any>; export default pg; }');
+  const include = ["checks", ...PROJECTS, ...STORY_FILES];
+  writeFileSync("tsconfig.json", JSON.stringify({ ...JSON.parse(read(`${TEMPLATES}/shared/tsconfig.json`)), include }));
   run("node_modules/.bin/tsc");
 });
 
