@@ -98,3 +98,22 @@ func TestTombstoneOfEveryReleaseKeepsItsSenders(t *testing.T) {
 		}
 	}
 }
+
+// Proves rule 29.2.
+func TestUnsentPostOfEveryReleaseKeepsItsRegion(t *testing.T) {
+	t.Parallel()
+	for _, release := range formats.Releases {
+		if release.Level < 7 { // their posts have no region
+			continue
+		}
+
+		f := formats.Unpack(t, release.Commit)
+		for _, app := range storedApps {
+			id := storedRoomID(t, formats.Backend{Secret: formats.Secret(app)}, "owing")
+			_, state, err := store.Open(t.Context(), store.Dir(f.Path("stores", app)), id, math.MaxUint64)
+			if posts := state.Outbox.Posts; err != nil || len(posts) != 1 || posts[0].Region != "syd" {
+				t.Errorf("%s of %s: got %+v, %v", app, release.Commit, posts, err)
+			}
+		}
+	}
+}

@@ -145,6 +145,9 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 	if release.Level >= 6 {
 		wantApps, wantRooms = 9, 38
 	}
+	if release.Level >= 7 {
+		wantApps, wantRooms = 11, 40
+	}
 	if err != nil || len(apps) != wantApps || string(gotText) != string(wantText) {
 		t.Errorf("apps: %v\n got %s\nwant %s", err, gotText, wantText)
 	}

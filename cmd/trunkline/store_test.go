@@ -57,7 +57,7 @@ func TestStoreShowsTheRoomsOfEveryReleaseAndChangesNothing(t *testing.T) {
 				noKind, noPosts = " +-", " +0"
 				expectMatch(t, list, `\n\w+ +shop:till +shop +saved `)
 				name := "owing"
-				if release.Commit == "2b01da55" { // it stored no name for a request whose room name reads as an ID
+				if release.Level >= 6 { // these releases store no name for a request whose room name reads as an ID
 					name = "-"
 				}
 				expectMatch(t, list, `\nowing +`+name+` +- +saved +\d+ +- +1 +11 +first;late;\n`)

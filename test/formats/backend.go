@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -18,11 +19,12 @@ import (
 // Backend stores in each room a list of what the room has handled. generate.sh compiles this file with the SDK of a release, and
 // tests run it with the current one. testdata/backend.mjs is its JavaScript twin.
 //
-// A POST appends its body, posts it to the room in the parameter post, and obeys the parameters alarm (Unix milliseconds), release and
+// A POST appends its body, posts it as the parameters post and region say, and obeys the parameters alarm (Unix milliseconds), release and
 // delete. Each response has the list as its body, and the room's alarm and kind in the headers Alarm and Kind. A loaded room sends
 // "rejoined" when its stored players have returned. The kind "shop" has the same handlers as all other rooms.
 type Backend struct {
 	Tunnel, Secret string
+	Name           string // default: "stored"
 	Store          string // a directory, or the URL of a PostgreSQL database, for which the caller imports pgx
 	Failing        bool   // alarms fail, and the post "late" must wait
 }
@@ -38,7 +40,7 @@ func (b Backend) Run(ctx context.Context) error {
 	handlers := b.handlers()
 	handlers.Kinds = map[string]sdk.Handlers{"shop": b.handlers()}
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), Store: bucket, BackendName: "stored",
+		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), Store: bucket, BackendName: cmp.Or(b.Name, "stored"),
 		Version: "v1", RejoinWait: time.Hour,
 	}, handlers)
 	if err != nil {
@@ -115,7 +117,7 @@ func change(r *sdk.Room, req *http.Request) error {
 
 	query := req.URL.Query()
 	if query.Has("post") {
-		if err := r.Post(query.Get("post"), body); err != nil {
+		if err := r.PostWith(query.Get("post"), body, sdk.PostOptions{Region: query.Get("region")}); err != nil {
 			return err
 		}
 	}

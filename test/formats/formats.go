@@ -28,7 +28,9 @@ type Release struct {
 }
 
 // Releases lists all archives, oldest first.
-var Releases = []Release{{"06d001e9", 0}, {"7848cbc6", 1}, {"a99d6306", 2}, {"d778872b", 3}, {"40b94997", 4}, {"ece932e9", 5}, {"2b01da55", 6}}
+var Releases = []Release{
+	{"06d001e9", 0}, {"7848cbc6", 1}, {"a99d6306", 2}, {"d778872b", 3}, {"40b94997", 4}, {"ece932e9", 5}, {"2b01da55", 6}, {"414f93e5", 7},
+}
 
 // Files is a private copy of a release's files, with the facts that the release reported about them.
 type Files struct {

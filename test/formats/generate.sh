@@ -73,9 +73,10 @@ store_posts() {
   retry has_item "$1" shop:closed 'gift from paid'
   request "$1" owing post=shop:till first
   retry has_item "$1" shop:till 'first from owing'
-  request "$1" owing post=shop:till late
+  request "$1" owing 'post=shop:till&region=syd' late
   request "$1" shop:closed 'post=heir&delete' late
 }
+has_scan() { get "backends?app=$(app "$1")" | jq -e '.backends[0].storeScan.state == "done"'; }
 has_no_backend() { ! has_backend "$1"; }
 # store_rooms APP STORE COMMAND... lets the backend that COMMAND starts write the rooms that README.md lists, and kills it.
 store_rooms() {
@@ -83,7 +84,7 @@ store_rooms() {
   "$T" apps route set "$1" "$1.example.com" --room 'path:/rooms/{room}' --room query:room --default-room lobby >/dev/null
   "${@:3}" "$(port tunnel)" "$(secret "$1")" "$2" failing &>"$work/backend.log" &
   backend=$!
-  retry has_backend stored
+  retry has_scan "$1"
   echo message | "$T" connect resting --app "$1" --user ann --url "ws://$(port client)" &>/dev/null
   request "$1" resting alarm=5000000000000 order
   request "$1" resting 'release&backendVersion=v1' release
@@ -127,6 +128,56 @@ store_typed_rooms() {
   wait $backend $player 2>/dev/null || true
   retry has_no_backend stored
 }
+# call_room APP ROOM FIELDS makes a server call.
+call_room() {
+  # shellcheck disable=SC2016
+  node --input-type=module -e '
+    const [sdk, url, secret, room, fields] = process.argv.slice(1), { fetchRoom } = await import(sdk);
+    const response = await fetchRoom({ url, secret }, room, "/call", { method: "POST", body: `{${fields}}` });
+    if (!response.ok) throw new Error(await response.text());
+  ' "$work/source/sdk/js/backend/backend.js" "http://$(port client)" "$(secret "$1")" "$2" "$3"
+}
+has_stuck_tasks() {
+  "$T" store show ledger:a --raw "$@" | jq -e '[.tasks[] | select(.blocked or .failures)] | length == 3'
+}
+# store_ledger APP STORE [FLAG...] writes the rooms with tasks and deltas that README.md lists, and kills their backend. The flags go to
+# 'store show'.
+store_ledger() {
+  with_secret "$1" apps create --name "$1"
+  APP_SECRET=$(secret "$1") node "$here/testdata/ledger.mjs" "$work/source" "$(port tunnel)" "$2" failing &>"$work/backend.log" &
+  backend=$!
+  retry has_scan "$1"
+  for line in a b c; do call_room "$1" journal:a '"method":"append","args":["'$line'"],"key":"'$line'"'; done
+  call_room "$1" ledger:a '"method":"credit","args":[100],"key":"paid"'
+  call_room "$1" ledger:a '"method":"credit","args":[-1],"key":"declined"'
+  call_room "$1" ledger:a '"method":"credit","args":[5],"client":"shop","n":1,"settled":0,"within":600000'
+  call_room "$1" ledger:a '"method":"startTasks","args":[],"key":"tasks"'
+  retry has_stuck_tasks --store "$2" "${@:3}"
+  kill -KILL $backend
+  wait $backend 2>/dev/null || true
+  retry has_no_backend stored
+}
+# prepare_rollout APP [FLAG...] leaves a rollout's fencing token and a prepared backend name in the table.
+prepare_rollout() {
+  curl -sSf "$TRUNKLINE_ADMIN/v1/roles?app=$(app "$1")" -H 'Content-Type: application/json' -d '{"rollout":42,"takeOver":true}' >/dev/null
+  "$T" rollout --prepare next --app "$@" >/dev/null
+}
+# back_up_deployment runs the release's daily backup, with a temporary directory in place of the host's root.
+back_up_deployment() {
+  local host=$work/host scripts=$work/source/cmd/trunkline/deploy/scripts
+  local live=$host/opt/game/releases/1
+  mkdir -p "$host"/{etc/trunkline,run} "$live"/{server,web}
+  ln -s "$live/web" "$host/opt/game/page"
+  cp "$here/testdata/ledger.mjs" "$live/server/main.js"
+  echo '<!doctype html>' >"$live/web/index.html"
+  echo fixture >"$live/digest"
+  echo "APP_SECRET=$(secret ledger-postgres)" >"$host/etc/game.env"
+  cp trunkline.yaml "$host/etc/trunkline"
+  sed -E "s#/(etc|opt|run|var)/#$host&#g" "$scripts/session.sh" "$scripts/backup.sh" >"$work/backup.sh"
+  echo "make_backup 7 cluster.key" >>"$work/backup.sh"
+  PATH=$work/source:$PATH DATABASE_URL=$database bash -eu -o pipefail "$work/backup.sh" &>>"$work/log" || { cat "$work/log" >&2; exit 1; }
+  mv "$host"/var/backups/game/*.tar.gz backups/deploy.tar.gz
+}
 
 "$T" keygen fixture >cluster.key
 # The long times keep the tokens and logins from expiring.
@@ -159,10 +210,11 @@ start_declaring deleted
 echo '{"anonymous":{"separator":"+"},"nickname":{}}' >"$work/login.json"
 with_secret game apps create --name game --max-rooms 500 --max-message 2KiB --login "$work/login.json"
 with_secret game-2 apps secret add game
-mkdir -p stores/go stores/js typed
+mkdir -p stores/go stores/js typed ledger
 store_rooms go stores/go "$work/backend"
 store_rooms js-postgres "$database" node "$script"
 "$T" apps set go --max-body 3MiB --compression >/dev/null
+prepare_rollout go --standby
 register game game-old
 register unlisted unlisted-old
 moved=$(create game)
@@ -180,11 +232,14 @@ with_secret game-3 apps secret add game
 store_rooms js stores/js node "$script"
 store_rooms go-postgres "$database" "$work/backend"
 store_typed_rooms
-for store in stores/go stores/js typed; do
+store_ledger ledger ledger
+store_ledger ledger-postgres "$database" --prefix game
+for store in stores/go stores/js typed ledger; do
   mkdir -p "backups/$store"
   "$T" store copy --store $store --to "backups/$store" >/dev/null
 done
 "$T" apps set js --max-body 5MiB --compression >/dev/null
+prepare_rollout js
 "$T" apps route set quiet gone.example.com --default-room lobby >/dev/null
 "$T" apps route delete quiet gone.example.com >/dev/null
 "$T" apps route set quiet quiet.example.com --room header:X-Room --login server --exclusive >/dev/null
@@ -204,7 +259,9 @@ retry has_moved
 "$T" users ban eve --app game --for 36500d --reason spam >/dev/null
 "$T" apps set game --follow-players >/dev/null
 "$T" apps webhook set quiet https://hooks.example.invalid/trunkline --kind joined,left >/dev/null # quiet has no events to send
+"$T" rollout --prepare late-new --app "$(app late)" --standby >/dev/null
 "$T" snapshot save table.snap >/dev/null
+back_up_deployment
 
 # facts.json has what the release itself reports. Nodes keep room names only in memory.
 jq -n --argjson routes "$(get routes)" --argjson resting "$(get 'rooms?status=resting')" \

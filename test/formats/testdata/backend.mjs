@@ -28,7 +28,7 @@ const handlers = {
       const body = await request.text();
       room.data += `${body};`;
       const query = new URL(request.url).searchParams;
-      if (query.has("post")) room.post(query.get("post"), body);
+      if (query.has("post")) room.post(query.get("post"), body, { region: query.get("region") ?? undefined });
       if (query.has("release")) room.release();
       else if (query.has("delete")) room.delete();
       else if (query.has("alarm")) room.setAlarm(Number(query.get("alarm")));
