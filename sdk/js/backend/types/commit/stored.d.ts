@@ -52,6 +52,8 @@ export declare class StoredRoom {
     get uncommitted(): boolean;
     /** Whether `room.storeWhen` is keeping the room out of the store. */
     get isDeferred(): boolean;
+    /** Whether a new room fails the condition of `room.storeWhen`, although it is not deferred. */
+    get isUnwanted(): boolean;
     /** @param {() => boolean} condition */
     storeWhen(condition: () => boolean): boolean;
     /** @param {(session: Session, data: Buffer) => boolean} condition */

@@ -12,6 +12,8 @@ export type Candidates = Map<string, number>;
  */
 export declare class UnsavableSearch {
     #private;
+    /** Whether the last result of `save` exceeded the size limit. */
+    isTooLarge: boolean;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /** Whether the search for the input that makes `save` fail is running, so that the room must pass its joins and requests to `watch`. */

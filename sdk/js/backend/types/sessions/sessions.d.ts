@@ -27,11 +27,11 @@ export declare class RoomSessions {
      */
     open(frame: Required<Frame>, { roomName, userName, info, head }: Join): void;
     /**
-     * Queues a task that calls the handler `reconnect` for a session that was disconnected. After a gap, it calls `disconnect` first if the
-     * session still counts as connected.
+     * Queues a task that calls the handler `reconnect` for a session that was disconnected. After a gap or a change of the token's name or
+     * data, it calls `disconnect` first if the session still counts as connected.
      * @param {Channel} channel
      */
-    queueReconnect(channel: Channel): void;
+    queueReconnect(channel: Channel, hasNewClaims?: boolean): void;
     /**
      * Assembles a Data frame, and queues the handler `message` once the message is complete. It drops a reliable message that is out of
      * sequence or follows the close, and an unreliable one if the room has a backlog or too many unreliable bytes waiting.

@@ -29,11 +29,11 @@ export type TypedOptions = {
 /**
  * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
  * @param {Rooms} rooms
- * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
- *   `functionTimeout` and `log` as to `serve`
+ * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "maxMessage" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
+ *   `maxMessage`, `functionTimeout` and `log` as to `serve`
  * @returns {{ kinds: Record<string, Handlers> }}
  */
-export declare function handlersOf(rooms: Rooms, options?: Pick<Options, "rejoinWait" | "releaseAfter" | "log"> & TypedOptions): {
+export declare function handlersOf(rooms: Rooms, options?: Pick<Options, "rejoinWait" | "releaseAfter" | "maxMessage" | "log"> & TypedOptions): {
     kinds: Record<string, Handlers>;
 };
 /** Returns the options that are left for @trunkline/backend. @template {TypedOptions} Given @param {Given} options @returns {Omit<Given, keyof TypedOptions>} */

@@ -1,7 +1,6 @@
 import { Alarm } from "./alarm.js";
 import { Presence } from "./presence.js";
 import { Publisher } from "./publisher.js";
-import { RateLimits } from "./rate-limits.js";
 import { RoomRecord } from "./record.js";
 import { TaskRunner } from "./task-runner.js";
 import type { Room } from "@trunkline/backend";
@@ -37,6 +36,7 @@ export type Step = Invocation & Action;
 export type Settings = {
     rejoinWait: number;
     functionTimeout?: number;
+    maxMessage?: number;
     dryRun: readonly ("join" | "tick")[];
     inspect: boolean;
     reporter: Reporter;
@@ -49,7 +49,7 @@ export declare class Host {
     kind: Kind;
     room: Room<any, any>;
     settings: Settings;
-    /** Whether the room was stored or has run a function, unlike one that was only loaded for a misspelled name. */
+    /** Whether the room was stored or has run a function, unlike one that was only read or was loaded for a misspelled name. */
     isUsed: boolean;
     isCopy: boolean;
     /** @type {Surroundings} */
@@ -57,6 +57,7 @@ export declare class Host {
     /** @type {Instance} */
     instance: Instance;
     record: RoomRecord;
+    rateLimits: import("./rate-limits.js").RateLimits;
     /** When the room was loaded, if it may have replaced a deleted room then. */
     replacedAt: number;
     /** @type {Alarm} */
@@ -66,11 +67,10 @@ export declare class Host {
     /** @type {TaskRunner} */
     tasks: TaskRunner;
     publisher: Publisher;
-    /** Set when a function uses `this.sessions` or a copy's claims. A dry run resets and reads it, because a copy has no sessions. */
-    hasReadConnection: boolean;
+    /** Set when a function reads a value that a copy has to make up, such as `this.sessions`. Only a dry run resets and reads it. */
+    hasReadPlaceholder: boolean;
     /** Counts the functions that have had any effect. */
     effects: number;
-    rateLimits: RateLimits;
     /**
      * Creates a room's object and its parts from the saved content. It throws if the room cannot be loaded.
      * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings

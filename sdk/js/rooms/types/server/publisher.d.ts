@@ -48,6 +48,8 @@ export type Source = {
      */
     watch: (showAll: () => void) => void;
 };
+/** Throws unless one function's events fit into a message for each user. @param {Emitted[]} events @param {number} [maxMessage] */
+export declare function checkEvents(events: Emitted[], maxMessage?: number): void;
 /** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
 export declare class Publisher {
     #private;

@@ -1,6 +1,8 @@
+import { RateLimits } from "./rate-limits.js";
 import { Receipts } from "./receipts.js";
 import { Replies } from "./replies.js";
 import type { Instance, Kind } from "./kind.js";
+import type { SavedRateLimits } from "./rate-limits.js";
 import type { SavedReceipts } from "./receipts.js";
 import type { SavedReplies } from "./replies.js";
 import type { SavedTask } from "./task.js";
@@ -42,6 +44,10 @@ export type Saved = {
      * since format 2
      */
     serverCalls?: SavedReceipts;
+    /**
+     * in either format. Older releases drop them, as they did on every load
+     */
+    rateLimits?: SavedRateLimits;
 };
 export type Attempt = <T>(name: string, action: () => T) => T;
 /** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
@@ -58,11 +64,12 @@ export declare class RoomRecord {
     tasks: readonly SavedTask[];
     alarmAt: number | null;
     receipts: Receipts;
+    rateLimits: RateLimits;
     /**
      * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
      * release, and the room then stays in the store as it is.
      * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
      */
-    constructor(kind: Kind, { object, firstState }: Instance, content: Buffer | undefined, attempt: Attempt);
+    constructor(kind: Kind, { object, firstState, calls }: Instance, content: Buffer | undefined, attempt: Attempt);
     encode(): string | import("@trunkline/backend").Rope;
 }

@@ -15,7 +15,7 @@ export declare class TaskRunner {
     isFinishing: boolean;
     /** @param {Host} host */
     constructor(host: Host);
-    /** @param {SavedTask} task */
+    /** Includes a suspect that waits for its turn. @param {SavedTask} task */
     isRunning({ id }: SavedTask): boolean;
     /** Continues the saved tasks. Call it during the load. */
     resume(): void;
