@@ -31,7 +31,7 @@ func (w *testNode) reportBlocking(tun *fakeTunnel, id wire.RoomID, handler wire.
 	})
 }
 
-// Rule 16.11: A backend that reports a blocking call keeps its rooms until its deadline. If it is lost meanwhile, the call is fatal on all
+// Rule 16.11: A backend that reports a blocking call keeps its rooms until its deadline. If it exits then, the call is fatal on all
 // nodes after that one crash. If it recovers, nothing is held against the room.
 func TestBlockingCallIsFatalAfterOneCrash(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -76,7 +76,22 @@ func TestBackendThatRecoversFromABlockIsNotBlamedLater(t *testing.T) {
 }
 
 // Proves rule 16.11.
-func TestBlockedBackendKeepsItsRoomsForTheHoldTimeAtMost(t *testing.T) {
+func TestTunnelThatBreaksDuringASlowCallQuarantinesNothing(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachTraceable("first")
+		defer w.joinSDK(secret, room7.ID, "ann").leave()
+		w.reportBlocking(b, room7.ID, wire.HandlerDo, 13*time.Second)
+		time.Sleep(2 * time.Second)
+		w.breakTunnel(b)
+		time.Sleep(2 * Default().Grace)
+		if c := w.r.CrashCase(room7.App, room7.ID); c.HasFatalCall() || !c.HasSuspect() {
+			t.Errorf("the room has the case %+v", c)
+		}
+	})
+}
+
+// Proves rule 16.11.
+func TestBlockedBackendKeepsItsRoomsOnlyUntilItsDeadline(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachTraceable("first")
 		defer w.joinSDK(secret, room7.ID, "ann").leave()
@@ -85,12 +100,12 @@ func TestBlockedBackendKeepsItsRoomsForTheHoldTimeAtMost(t *testing.T) {
 			t.Error("a report about a room that the backend lacks counts")
 		}
 
-		w.reportBlocking(b, room7.ID, wire.HandlerEvery, time.Hour)
-		time.Sleep(Default().Hold - time.Second)
+		w.reportBlocking(b, room7.ID, wire.HandlerEvery, time.Minute)
+		time.Sleep(time.Minute)
 		before := b.keepIfSilent()
-		time.Sleep(2 * time.Second)
+		time.Sleep(10 * time.Second)
 		if after := b.keepIfSilent(); !before || after {
-			t.Errorf("the node waits before the hold time: %v, and after it: %v", before, after)
+			t.Errorf("the node waits at the deadline: %v, and after it: %v", before, after)
 		}
 	})
 }

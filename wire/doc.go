@@ -250,7 +250,7 @@
 // TraceSkip precedes the Open of a session. B treats its message as handled without calling the handler, and tells the sender.
 //
 // When a room's code blocks B's process, B may send TraceBlockingCall and TraceBlocking. O then keeps the silent tunnel until B's deadline.
-// B's next Heartbeat withdraws the report. If the tunnel ends first, the call is fatal. A TraceSkip with the code HandlerWork precedes
+// B's next Heartbeat withdraws the report. If the deadline passes first, the call is fatal. A TraceSkip with the code HandlerWork precedes
 // the room's next load, and tells B not to run the background work in index.
 //
 // A blocked process cannot always write to a TLS connection that is in use, so B may send those two frames on an idle watchdog connection.

@@ -46,6 +46,9 @@ const (
 // TraceHasBlocked is the code with which a TraceOn frame tells a backend that the room to be traced has blocked another backend.
 const TraceHasBlocked = 1
 
+// TraceIsGuess is the code of a TraceBlocking frame about a timer or callback that the room has started, which other rooms may share.
+const TraceIsGuess = 1
+
 // Handler identifies a handler of a backend SDK. It is the code field of TraceStart, TraceAsk, TraceFailed and TracePostponed.
 type Handler uint16
 

@@ -3,6 +3,7 @@ package owner
 import (
 	"context"
 	"crypto/subtle"
+	"math"
 	"sync"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 const (
 	// exitMargin is how long after its deadline a blocked backend may take to exit. Its clock runs slow on a busy machine.
 	exitMargin = 5 * time.Second
+	// deadlineSlack allows for the delay of a report, when the node decides whether a backend has exited at its deadline.
+	deadlineSlack = 1500 * time.Millisecond
 	// blockedCreateWait is how long after a report a blocking create fails. That is about when a silent backend's tunnel would end.
 	blockedCreateWait = 1500 * time.Millisecond
 )
@@ -25,8 +28,15 @@ const CodeBlocking = wire.CodeSlow
 // A blockingReport says which call of a room blocks its backend's process.
 type blockingReport struct {
 	crashes.Timeout
-	epoch     wire.Epoch
-	keepUntil time.Time
+	epoch    wire.Epoch
+	deadline time.Time // when the backend exits
+}
+
+// timeout describes the call after its tunnel has ended.
+func (r *blockingReport) timeout() crashes.Timeout {
+	t := r.Timeout
+	t.IsEarly = time.Until(r.deadline) > deadlineSlack
+	return t
 }
 
 // blockingReports has the latest report of one tunnel's watchdog. While it stands, the backend keeps its rooms although it is silent,
@@ -62,13 +72,13 @@ func (b *blockingReports) set(f tunnel.Trace) {
 		return
 	}
 
-	hold := t.env.Config.Hold
-	left := time.Duration(min(f.Index, uint64(hold.Milliseconds()))) * time.Millisecond
-	report := &blockingReport{epoch: f.Epoch, keepUntil: time.Now().Add(min(left+exitMargin, hold))}
+	left := time.Duration(min(f.Index, math.MaxInt32)) * time.Millisecond
+	report := &blockingReport{epoch: f.Epoch, deadline: time.Now().Add(left)}
 
 	b.mu.Lock()
 	report.Timeout, b.next = b.next, crashes.Timeout{}
 	report.Room, report.Function = f.Room, wire.CleanFunctionName(f.User)
+	report.IsGuess = f.Code == wire.TraceIsGuess
 	if report.Call.Handler == 0 {
 		b.mu.Unlock()
 		return
@@ -106,7 +116,7 @@ func (b *blockingReports) clear() {
 // keepsTunnel reports whether the backend is blocked, and still has time to recover or exit.
 func (b *blockingReports) keepsTunnel() bool {
 	report := b.get()
-	return report != nil && time.Now().Before(report.keepUntil)
+	return report != nil && time.Since(report.deadline) < exitMargin
 }
 
 // expectWatchdog stores the key of the backend's watchdog connection, and tells the backend to open it.

@@ -231,7 +231,7 @@ func (x *byTrace) report(orderly bool, blocking *blockingReport) {
 	switch {
 	case orderly:
 	case blocking != nil:
-		report.AddTimeout(blocking.Timeout, x.lookup(blocking.Room).Record, x.endNow())
+		report.AddTimeout(blocking.timeout(), x.lookup(blocking.Room).Record, x.endNow())
 	default:
 		report.Records = x.judgeCrash()
 	}

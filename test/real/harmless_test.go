@@ -187,7 +187,7 @@ func TestBadDeployPunishesNoSlowCall(t *testing.T) {
 	})
 }
 
-// Rule 16.6: `dev` refuses nothing, and the watchdog ends only a process whose room has blocked another.
+// Rule 16.6: `dev` refuses nothing. Without `functionTimeout`, the watchdog ends only a process whose room has blocked another.
 func TestDevNamesAHandlerAndPostponesNothing(t *testing.T) {
 	t.Parallel()
 	node, app := harness.NewDev(t).Start(), harness.NewApp("debugger")

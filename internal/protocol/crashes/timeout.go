@@ -29,6 +29,11 @@ type Timeout struct {
 	Culprit
 	Call   Call
 	Sender Call // for a client's reliable message, the join of its user
+
+	// IsEarly means that the tunnel ended before the backend's deadline. The call may have been merely slow, so it must do that twice.
+	IsEarly bool
+	// IsGuess means that the code may not be the room's, so its refusal is as short as after a crash.
+	IsGuess bool
 }
 
 // Work returns the identity of a room's background work. Like a message, it has a number, so the next backend can skip it.
@@ -38,30 +43,40 @@ func Work(id uint64) Call {
 
 // AddTimeout makes a blocking call the cause of the report's crash. record is the room's record so far.
 func (r *Report) AddTimeout(t Timeout, record Record, end End) {
-	isRepeat := record.HasTimedOut() && !record.Lifted
+	if t.IsEarly && !record.suspects(t.Call) {
+		record.setSuspect(t.Call, 0, end, false)
+	} else {
+		record.markTimedOut(t, end)
+		r.Culprit = t.Culprit
+	}
+	r.Records = []Record{record}
+}
+
+func (r *Record) markTimedOut(t Timeout, end End) {
+	isRepeat := r.HasTimedOut() && !r.Lifted
 	if !isRepeat {
-		record = Record{Room: record.Room, Fatal: record.Fatal}
+		r.Blames = 0
 	}
+	r.Blames = min(r.Blames+1, maxBlames)
 
-	if isRepeat && slices.ContainsFunc(record.Fatal[:], t.Call.sharesEndpoint) {
-		t.Call.Index = 0 // refuses the endpoint, whatever the arguments
+	// A request's endpoint is refused in place of the whole room.
+	isEndpoint := r.Blames == maxBlames && slices.ContainsFunc(r.Fatal[:], t.Call.sharesEndpoint)
+	if isEndpoint {
+		t.Call.Index = 0
 	}
-
-	record.Blames = min(record.Blames+1, maxBlames)
-	record.markFatal(t.Call, end)
+	r.markFatal(t.Call, end)
 	if isRepeat && t.Sender.hasSource() { // a player who sees no response clicks again, so more such messages are queued
-		record.markFatal(t.Sender, end)
+		r.markFatal(t.Sender, end)
 	}
 
 	// An alarm would be retried within seconds, so it is treated like a tick.
-	record.Quarantined = !t.Call.hasSource() || record.Blames >= maxBlames
-	record.AlarmCrashes, record.AlarmRuns = 0, 0
-	record.Findings = timedOut
-	record.Lifted = end.OnlySuspects
-	record.clearSuspect()
-
-	r.Records = []Record{record}
-	r.Culprit = t.Culprit
+	r.Quarantined = !t.Call.hasSource() || r.Blames == maxBlames && !isEndpoint
+	r.AlarmCrashes, r.AlarmRuns = 0, 0
+	r.Lifted = end.OnlySuspects
+	r.clearSuspect()
+	if !t.IsGuess {
+		r.Findings = timedOut
+	}
 }
 
 // HasTimedOut reports whether the room's newest fatal call was a Timeout.

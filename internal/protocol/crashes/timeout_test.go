@@ -17,8 +17,12 @@ func annSends(seq uint64) Call {
 
 // timeOut adds the report that a call of room 7 has blocked a backend, in the parts that travel between nodes.
 func timeOut(l *Log, backend wire.BackendID, call Call, end End) Case {
-	timeout := Timeout{Culprit: Culprit{7, "match.deal"}, Call: call}
-	if call.Handler == wire.HandlerMessage {
+	return addTimeout(l, backend, Timeout{Call: call}, end)
+}
+
+func addTimeout(l *Log, backend wire.BackendID, timeout Timeout, end End) Case {
+	timeout.Culprit = Culprit{7, "match.deal"}
+	if timeout.Call.Handler == wire.HandlerMessage {
 		timeout.Sender = annJoins
 	}
 	report := Report{Header: Header{Backend: backend, Gen: 1, Version: VersionHash("")}}
@@ -82,17 +86,42 @@ func TestRepeatedTimeoutsRefuseTheSenderAndThenTheRoom(t *testing.T) {
 }
 
 // Proves rule 16.12.
-func TestSecondTimeoutOfAnEndpointRefusesAllItsRequests(t *testing.T) {
+func TestFourthTimeoutOfAnEndpointRefusesItInsteadOfTheRoom(t *testing.T) {
 	l := &Log{Backends: liveBackends{}}
 	request := func(endpoint byte, args uint64) Call {
 		return Call{Handler: wire.HandlerRequest, Source: [16]byte{endpoint}, Index: args}
 	}
-	for i, want := range []bool{false, true} {
+	for i, want := range []bool{false, false, false, true} {
 		now := start.Add(time.Duration(i) * time.Minute)
 		c := timeOut(l, wire.BackendID(i+1), request('a', uint64(i+1)), End{At: now})
 		if c.Refuses(request('a', 9), 5, "", now) != want || c.Refuses(request('b', 1), 5, "", now) {
 			t.Errorf("after timeout %d, the room has the case %+v", i+1, c)
 		}
+	}
+}
+
+// The network may fail during a slow call, but a loop that runs out of memory ends every backend early.
+//
+// Proves rule 16.11.
+func TestCallIsFatalOnlyAfterItsSecondEarlyEnd(t *testing.T) {
+	l := &Log{Backends: liveBackends{}}
+	for i, want := range []bool{false, true} {
+		c := addTimeout(l, wire.BackendID(i+1), Timeout{Call: annSends(1), IsEarly: true}, End{At: start.Add(time.Duration(i) * time.Minute)})
+		if c.HasFatalCall() != want || c.HasSuspect() == want {
+			t.Errorf("after end %d, the room has the case %+v", i+1, c)
+		}
+	}
+}
+
+// Proves rule 16.12.
+func TestGuessIsRefusedNoLongerThanACrash(t *testing.T) {
+	l, now := &Log{Backends: liveBackends{}}, start
+	for i, want := range []time.Duration{firstRefusal, 2 * firstRefusal} {
+		c := addTimeout(l, wire.BackendID(i+1), Timeout{Call: Call{Handler: wire.HandlerDo}, IsGuess: true}, End{At: now})
+		if got := c.RefusedUntil().Sub(now); got != want || c.Action(now) != Quarantined {
+			t.Errorf("guess %d is refused for %v, want %v: %+v", i+1, got, want, c)
+		}
+		now = c.RefusedUntil()
 	}
 }
 

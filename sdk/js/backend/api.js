@@ -188,7 +188,7 @@ export class Room {
   /**
    * Starts work that runs outside the room's handlers, and returns its result. If the work blocks the backend beyond `functionTimeout`, it
    * is reported under `name`, and a retry with the same ID throws an error named "BlockingError" instead of running. Other code that
-   * blocks outside a handler gets its room quarantined.
+   * blocks outside a handler can get its room quarantined.
    * @template T
    * @param {string} name as for `track`
    * @param {string} id identifies the work within the room, on every backend

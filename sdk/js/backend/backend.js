@@ -101,7 +101,7 @@ export { issueToken } from "./token.js";
  * @property {boolean} [retryPosts] whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
  *   that handler learns of the failure at once
  * @property {number} [functionTimeout] the milliseconds for which code may block the event loop, as an endless loop does. After that time,
- *   but no sooner than after 5 seconds, the process ends, and the cluster keeps the cause from the next backend. There is no limit by default
+ *   but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. There is no limit by default
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
  *   `%` is doubled in a message that an exception follows
  */
@@ -116,7 +116,7 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [join] accepts a session, or throws a CloseError
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an accepted session ends
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection and may still resume, or has
- *   not answered its node for a few seconds
+ *   not answered its node for a few seconds. It also runs, followed by `reconnect`, when a renewed token changes the name or data
  * @property {((room: Room<R, S>, session: Session<S>, info?: any) => unknown)
  *   & ((room: Room<R, S>, session: Session<S>, info: { gap: boolean }) => unknown)} [reconnect] runs when the client is back after
  *   `disconnect`, always with `info`. If `gap` is true, the client may have missed messages for good, and needs the room's state as in `join`

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { isPromise } from "node:util/types";
 import { runAs } from "./rejections.js";
 /** @import { RoomState } from "./room.js" */
 
@@ -39,7 +40,17 @@ export class BackgroundWork {
     if (typeof name !== "string" || typeof id !== "string" || typeof work !== "function") throw new TypeError("room.work takes a name, an ID and a function");
     const index = createHash("sha256").update(id).digest().readUIntBE(0, 6);
     if (this.#skipped.includes(index)) throw new BlockingError(`${name} blocked a backend for longer than functionTimeout, and does not run again`);
-    return runAs({ room: this.#room, handler: "work", input: { index } }, name, work);
+
+    /** @type {import("./blocking.js").Origin} */
+    const origin = { room: this.#room, handler: "work", input: { index }, isPendingWork: true };
+    const end = () => void (origin.isPendingWork = false);
+    let result;
+    try {
+      result = runAs(origin, name, work);
+    } finally {
+      if (!isPromise(result)) end();
+    }
+    return isPromise(result) ? /** @type {T} */ (result.finally(end)) : result;
   }
 
   /** @param {PromiseLike<unknown>} promise */

@@ -8,7 +8,7 @@ import { splitSessionKey } from "../sessions/key.js";
 import { TRACE, TRACE_BLOCKING, TRACE_BLOCKING_CALL } from "../tunnel/bodies.js";
 import { currentContext } from "./rejections.js";
 import { cleanName } from "./tracked.js";
-import { BEAT_MS, watchdog } from "./watchdog.js";
+import { watchdog } from "./watchdog.js";
 /** @import { Log } from "../backend.js" */
 /** @import { Handler } from "../handlers.js" */
 /** @import { RoomState } from "./room.js" */
@@ -16,25 +16,27 @@ import { BEAT_MS, watchdog } from "./watchdog.js";
 
 /**
  * One call of a handler or of background work. It stays the context of every promise and timer that the call starts.
- * @typedef {{ room: RoomState, handler: Handler, input?: Call }} Origin
+ * @typedef {{ room: RoomState, handler: Handler, input?: Call, isPendingWork?: boolean }} Origin
  */
+/** @typedef {{ origin?: Origin, name?: string }} Source */
 
 /** Ending the process pauses every room, so code may block this long even if `functionTimeout` is shorter. */
 const MIN_LIMIT_MS = 5000;
-/** How long after its first sample a call is reported. The node must hear of it before it gives up on a silent backend. */
-const REPORT_MS = 1000;
+/** How long a call blocks before it is reported. The node must hear of it before it gives up on a silent backend. */
+const REPORT_MS = 1500;
 /** The frames of the sampler itself, which are on top of the blocked stack, end with the inspector's script. */
 const SAMPLER_FRAMES = /^[^]*?\n {4}at <anonymous>:1:\d+$/m;
+const FRAME_OUTSIDE_NODE = /^ {4}at (?!.*\bnode:)/m;
 const STACK_FRAMES = 25;
 
 /** Times the code that blocks one backend, tells the node which call it is, and has the watchdog end the process at the limit. */
 export class BlockingLimit {
   #limit;
   #log;
-  /** How long the event loop has been blocked, counted in samples. */
-  #clock = 0;
-  /** When each call was first seen in this block. Code outside any room has the key undefined. @type {Map<Origin | undefined, number>} */
-  #firstSeen = new Map();
+  /** The sampled time of each call in this block. Code outside any room has the key undefined. @type {Map<Origin | undefined, { total: number, longest: number }>} */
+  #times = new Map();
+  /** @type {Source} */
+  #last = {};
   /** @type {{ origin: Origin, culprit: string } | undefined} */
   #reported;
 
@@ -52,53 +54,80 @@ export class BlockingLimit {
     if (!canSample) this.#log.warn("trunkline: functionTimeout cannot stop an endless loop here; that needs the main thread of Node.js, with workers allowed");
   }
 
-  sample() {
-    const { origin, name } = currentContext() ?? {};
-    this.#clock += BEAT_MS;
-    if (!this.#firstSeen.has(origin)) this.#firstSeen.set(origin, this.#clock);
-    const elapsed = this.#clock - (this.#firstSeen.get(origin) ?? 0), source = name ? cleanName(name) : origin ? nameInLog(origin.handler) : "";
-    const culprit = origin ? `${source} of room ${origin.room.label}` : "code outside any room";
+  /** @param {number} ms */
+  sample(ms) {
+    // Between two microtasks, Node's own code has no context.
+    const stack = blockedStack();
+    this.#last = currentContext() ?? (FRAME_OUTSIDE_NODE.test(stack) ? {} : this.#last);
+    const { origin, name } = this.#last, time = this.#times.get(origin) ?? { total: 0, longest: 0 };
+    this.#times.set(origin, time);
+    time.total += ms;
+    time.longest = Math.max(time.longest, ms); // this gap is not counted, because it may be a garbage collection
+    const left = Math.max(this.#limit - (time.total - time.longest), 0), blame = origin && new Blame(origin, name);
 
-    if (origin && elapsed >= REPORT_MS && origin !== this.#reported?.origin) {
-      this.#reported = { origin, culprit };
-      origin.room.uplink.tunnel.reportBlocking(encodeReport(origin, source, Math.max(this.#limit - elapsed, 0)));
+    if (blame && time.total >= REPORT_MS && origin !== this.#reported?.origin) {
+      this.#reported = { origin, culprit: String(blame) };
+      origin.room.uplink.tunnel.reportBlocking(blame.encode(left));
     }
-    if (elapsed < this.#limit) return false;
+    if (left) return false;
 
-    // A logger may need the event loop.
-    const line = `trunkline: ${culprit} has blocked the backend for ${this.#limit / 1000} s, so the process ends; see functionTimeout and 'trunkline rooms why'`;
+    const advice = blame && !blame.isGuess ? "see 'trunkline rooms why'" : "run timers through room.every or room.do, so that the cluster can tell their room";
+    const line = `trunkline: ${blame ?? "code outside any room"} has blocked the backend for ${this.#limit / 1000} s, so the process ends; ${advice}`;
     try {
-      writeSync(2, `${escapeControls(line)}${blockedStack()}\n`);
+      writeSync(2, `${escapeControls(line)}${stack}\n`); // a logger may need the event loop
     } catch { /* the process must end even if its stderr is full or closed */ }
     return true;
   }
 
   recovered() {
-    if (this.#reported) {
-      this.#log.warn(`trunkline: ${this.#reported.culprit} blocked all rooms of this backend for about ${Math.round((this.#clock + BEAT_MS) / 1000)} s`);
-    }
-    this.#clock = 0;
-    this.#firstSeen.clear();
+    const time = this.#reported && this.#times.get(this.#reported.origin);
+    if (time) this.#log.warn(`trunkline: ${this.#reported?.culprit} blocked all rooms of this backend for about ${Math.round(time.total / 1000)} s`);
+    this.#times.clear();
+    this.#last = {};
     this.#reported = undefined;
   }
 }
 
-/**
- * Encodes the frames that name a blocking call. Code that has outlived its handler, such as a view or a timer, is reported as `room.do`,
- * because skipping the handler's input would not keep it from running again.
- * @param {Origin} origin @param {string} name @param {number} left the milliseconds until the process ends
- */
-function encodeReport(origin, name, left) {
-  const { room, handler, input: { sender, index } = {} } = origin, isRunning = handler === "work" || room.failures.running === origin;
-  const frame = { type: TRACE, room: room.id, epoch: room.epoch }, code = isRunning && handlerNumber(handler);
-  const call = code ? { code, index, ...sender && splitSessionKey(sender) } : { code: handlerNumber("do") };
-  return Buffer.concat([
-    encode({ ...frame, size: TRACE_BLOCKING_CALL, ...call }),
-    encode({ ...frame, size: TRACE_BLOCKING, index: Math.ceil(left), user: Buffer.from(name) }),
-  ]);
+/** What the log and the node are told about blocking code. */
+class Blame {
+  #origin;
+  #name;
+  #isRunning;
+
+  /** @param {Origin} origin @param {string} [name] of the innermost tracked function */
+  constructor(origin, name) {
+    const { failures } = origin.room;
+    this.#origin = origin;
+    this.#isRunning = Boolean(origin.isPendingWork) || failures.running === origin;
+    /** Whether the code has outlived what started it. A timer or a connection may then serve other rooms too. */
+    this.isGuess = !this.#isRunning && !failures.functions.depth;
+    this.#name = cleanName(`${this.isGuess ? "a callback of " : ""}${name ?? nameInLog(origin.handler)}`);
+  }
+
+  toString() {
+    return `${this.#name} of room ${this.#origin.room.label}`;
+  }
+
+  /**
+   * Encodes the frames for the node. Code that runs after its handler, such as a view, is reported as `room.do`, because skipping the
+   * handler's input would not keep it from running again.
+   * @param {number} left the milliseconds until the process ends
+   */
+  encode(left) {
+    const { room, handler, input: { sender, index } = {} } = this.#origin;
+    const frame = { type: TRACE, room: room.id, epoch: room.epoch }, code = this.#isRunning && handlerNumber(handler);
+    const call = code ? { code, index, ...sender && splitSessionKey(sender) } : { code: handlerNumber("do") };
+    return Buffer.concat([
+      encode({ ...frame, size: TRACE_BLOCKING_CALL, ...call }),
+      encode({ ...frame, size: TRACE_BLOCKING, code: Number(this.isGuess), index: Math.ceil(left), user: Buffer.from(this.#name) }),
+    ]);
+  }
 }
 
 function blockedStack() {
+  const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = STACK_FRAMES;
-  return String(new Error().stack).replace(SAMPLER_FRAMES, "");
+  const { stack } = new Error();
+  Error.stackTraceLimit = limit;
+  return String(stack).replace(SAMPLER_FRAMES, "");
 }

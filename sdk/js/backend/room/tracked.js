@@ -15,6 +15,8 @@ const MAX_NAME = 100;
 
 /** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
 export class TrackedFunctions {
+  /** How many of the functions are on the stack. */
+  depth = 0;
   #room;
   #stalls;
   #streaks;
@@ -45,11 +47,14 @@ export class TrackedFunctions {
     // An unawaited promise rejects after the call's success has ended the streak, so it resumes from this count.
     const earlier = this.#streaks.isEmpty ? 0 : this.#streaks.countOf(cleanName(name));
     let result;
+    this.depth++;
     try {
       result = attributeRejections((error) => this.#failed(name, serial, error, earlier), action, name);
     } catch (error) {
       this.#failed(name, serial, error);
       throw error;
+    } finally {
+      this.depth--;
     }
     if (isPromise(result)) return /** @type {T} */ (this.#watch(name, serial, result, isRefusal));
     this.#returned(name, result, isRefusal);

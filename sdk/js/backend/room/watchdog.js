@@ -2,17 +2,18 @@
 //
 // Node cannot safely interrupt running code: terminating it skips `finally` blocks and discards every room's pending microtasks. But the
 // inspector can run a function on top of the blocked stack, which shows whose code it is. That works only while JavaScript runs, so a
-// garbage collection or a suspended process is never counted.
+// process is never ended during a garbage collection.
 
 import { randomUUID } from "node:crypto";
 import inspector from "node:inspector";
 import { Worker, isMainThread } from "node:worker_threads";
 
-export const BEAT_MS = 500;
+const BEAT_MS = 500;
 /** How many beats a call may block the process after `watchNextCall`. */
 const WATCHED_BEATS = 30;
 /** The cells in shared memory: how many beats the event loop has missed, and whether a watched call runs. */
 const MISSED = 0, WATCHES = 1;
+const CAN_SAMPLE = isMainThread && !process.versions.bun && !process.versions.deno;
 
 // This is text so that it survives bundlers. It counts beats instead of elapsed time, which passes in a suspended process too.
 const WORKER = `
@@ -41,7 +42,8 @@ setInterval(() => {
 
 /**
  * @typedef {object} Observer
- * @property {() => boolean} sample runs once per beat on top of the blocked code, and returns true to end the process
+ * @property {(ms: number) => boolean} sample runs on top of the blocked code, and returns true to end the process. `ms` is the time since
+ *   the last sample: one beat, unless a native call or a garbage collection has delayed this one
  * @property {() => void} recovered runs whenever the event loop is turning
  */
 
@@ -51,12 +53,13 @@ class Watchdog {
   /** @type {Set<Observer>} */
   #observers = new Set();
   #isEnding = false;
+  #missedAtSample = 1;
 
   /** Adds an observer, and reports whether this runtime lets it sample blocked code. @param {Observer} observer */
   add(observer) {
     this.#observers.add(observer);
     this.#cells ??= this.#startWorker();
-    return Boolean(this.#cells) && isMainThread && !process.versions.bun && !process.versions.deno;
+    return Boolean(this.#cells) && CAN_SAMPLE;
   }
 
   /** @param {Observer} observer */
@@ -65,11 +68,11 @@ class Watchdog {
   }
 
   /**
-   * Lets the worker kill the process if the next handler, which the pending microtasks start, blocks it. This needs no observer. The watch
-   * ends when that handler first waits for something, because a later block may be another room's.
+   * Lets the worker kill the process if the next handler, which the pending microtasks start, blocks it. An observer's limit replaces this
+   * watch. It ends when that handler first waits for something, because a later block may be another room's.
    */
   watchNextCall() {
-    if (hasDebugger()) return;
+    if (hasDebugger() || this.#observers.size && CAN_SAMPLE) return;
 
     this.#cells ??= this.#startWorker();
     const cells = this.#cells;
@@ -81,7 +84,9 @@ class Watchdog {
 
   #sample() {
     if (this.#isEnding) process.exit(1); // the first process of a container ignores its own SIGKILL
-    this.#isEnding = !hasDebugger() && [...this.#observers].some((observer) => observer.sample());
+    const missed = this.#cells ? Atomics.load(this.#cells, MISSED) : 0, ms = Math.max(missed - this.#missedAtSample, 0) * BEAT_MS;
+    this.#missedAtSample = missed;
+    this.#isEnding = !hasDebugger() && [...this.#observers].some((observer) => observer.sample(ms));
     return this.#isEnding;
   }
 
@@ -98,6 +103,7 @@ class Watchdog {
     // A message shows that the event loop turns even if a test has replaced the timers.
     worker.on("error", () => {}).on("message", () => {
       Atomics.store(cells, MISSED, 0);
+      this.#missedAtSample = 1;
       for (const observer of this.#observers) observer.recovered();
     }).unref();
     return cells;

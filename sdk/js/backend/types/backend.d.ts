@@ -131,7 +131,7 @@ export type Options = {
     retryPosts?: boolean;
     /**
      * the milliseconds for which code may block the event loop, as an endless loop does. After that time,
-     * but no sooner than after 5 seconds, the process ends, and the cluster keeps the cause from the next backend. There is no limit by default
+     * but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. There is no limit by default
      */
     functionTimeout?: number;
     /**
@@ -159,7 +159,7 @@ export type Handlers<R = any, S = any> = {
     leave?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
      * runs when a client has lost its connection and may still resume, or has
-     * not answered its node for a few seconds
+     * not answered its node for a few seconds. It also runs, followed by `reconnect`, when a renewed token changes the name or data
      */
     disconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**

@@ -58,14 +58,27 @@ export class DryRun {
 
   /** @param {Visitor} visitor @param {boolean} hasJoined whether the state is what it would be after the visitor's `join` */
   #view(visitor, hasJoined) {
-    const host = this.#host, { record, instance } = host;
+    const host = this.#host, { record } = host;
     let readState = false;
     const failure = this.#tryView(visitor, hasJoined ? record.state : watch(record.state, () => readState = true));
     if (!failure) return;
 
     const failsForEveryone = !host.hasReadPlaceholder && !readState; // otherwise the view may rely on `join`
-    const repaired = () => seal(withMissing(record.state, seal(isolatedCopy(instance.firstState, "state"))));
-    if (failsForEveryone || record.isMigrated && !this.#tryView(visitor, repaired())) host.report(failure.error);
+    if (failsForEveryone || record.isMigrated && this.#worksOnceRepaired(visitor)) host.report(failure.error);
+  }
+
+  /**
+   * Reports whether a failed view works once the state's missing fields have their initial values. That proves nothing if the fields
+   * merely let the view bypass a placeholder.
+   * @param {Visitor} visitor
+   */
+  #worksOnceRepaired(visitor) {
+    const host = this.#host, { record, instance, hasReadPlaceholder } = host;
+    host.hasReadPlaceholder = false;
+    const failure = this.#tryView(visitor, seal(withMissing(record.state, seal(isolatedCopy(instance.firstState, "state")))));
+    const hasBypassed = hasReadPlaceholder && !host.hasReadPlaceholder;
+    host.hasReadPlaceholder ||= hasReadPlaceholder;
+    return !failure && !hasBypassed;
   }
 
   /** Returns undefined if the view works. @param {Visitor} visitor @param {object} state */

@@ -26,10 +26,27 @@ class Table extends Room {
     await sleep(10);
     spin();
   });
+  loopOfAwaits = call(async () => {
+    note("any", "spin");
+    for (;;) await null;
+  });
+  loopOfNativeCalls = call(() => {
+    note("any", "spin");
+    for (;;) execFileSync("sleep", ["2"]);
+  });
   breakView = call(() => void (this.state.broken = "view"));
   startJob = call(() => void this.job.start(null));
   job = task({ work: () => spin(), failed: ({ message }) => void this.state.failures.push(message) });
 
+  startSteps = call(() => void Array.from({ length: 4 }, () => this.steps.start(null)));
+  steps = task({
+    async work() {
+      spin(1000);
+      await null;
+      spin(1000);
+    },
+    done: () => void this.state.moves++,
+  });
   think = call(() => spin(4500));
   thinkLong = call(() => spin(8000));
   // No JavaScript runs meanwhile, as in a garbage collection.
@@ -56,6 +73,7 @@ class Arena extends Room {
 const chat = {
   save: () => "",
   async message(room, session, message) {
+    if (String(message) === "timer") return void setTimeout(spin, 10);
     if (String(message) !== "loop") return session.send(message);
     session.send("the tunnel is now writing");
     await new Promise(setImmediate);

@@ -97,6 +97,23 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
     });
   }
 
+  for (const name of ["loopOfAwaits", "loopOfNativeCalls"]) {
+    test(`in the call ${name}`, async (t) => {
+      const game = await startGame(t);
+      await assert.rejects((await game.as("ann")).table("1")[name](), { outcome: "unknown" });
+      await checkOnePause(game);
+      assert.equal((await game.crashOf("table:1")).function, `table.${name}`);
+    });
+  }
+
+  test("in a timer, whose room is quarantined only briefly, because other rooms may share the timer", async (t) => {
+    const game = await startGame(t), chat = connectPlain({ ...game.access("ann"), room: "chat:1" });
+    chat.send("timer");
+    const { function: name, time, retryAt } = await game.crashOf("chat:1");
+    await chat.close();
+    assert.deepEqual([name, Date.parse(retryAt) - Date.parse(time)], ["a callback of message", 15_000]);
+  });
+
   test("with a single backend, whose next process does not run the call", async (t) => {
     const game = await startGame(t, { backends: 1 }), table = (await game.as("ann")).table("1");
     const failed = assert.rejects(table.loop(), { outcome: "unknown" });
@@ -109,8 +126,8 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
   test("in a view, whose room is quarantined", async (t) => {
     const game = await startGame(t);
     (await game.as("ann")).table("1").breakView().catch(() => {});
-    const { action, function: name } = await game.crashOf("table:1");
-    assert.deepEqual([action, name], ["quarantined", "table.view"]);
+    const { action, function: name, time, retryAt } = await game.crashOf("table:1");
+    assert.deepEqual([action, name, Date.parse(retryAt) - Date.parse(time)], ["quarantined", "table.view", 86_400_000]);
     await checkOnePause(game);
   });
 
@@ -165,6 +182,13 @@ describe("the watchdog spares", { concurrency: 5 }, () => {
     const game = await startGame(t), table = (await game.as("ann")).table("1");
     await table.think();
     assert.deepEqual([game.spins, game.exits, (await game.why("table:1")).assignments.length], [1, 0, 1]);
+  });
+
+  test("functions that exceed the limit only together", async (t) => {
+    const game = await startGame(t), table = (await game.as("ann")).table("1");
+    await table.startSteps();
+    await until(() => table.state.moves === 4 || game.exits);
+    assert.equal(game.exits, 0, game.stderr);
   });
 
   const cases = {

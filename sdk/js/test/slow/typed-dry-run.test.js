@@ -93,6 +93,11 @@ test("a healthy game does not fail because of what the dry run makes up", async 
     }],
     "display name in a large state": [{ ...busy, state: { words: Array.from({ length: 500 }, (_, i) => `w${i}`), players: { Ann: { hand: [] } } } },
       class extends Cards { view() { return this.state.players[this.userName].hand; } }],
+    "display name behind a deleted field": [busy, class extends Cards {
+      state = { players: {}, host: { name: "" } };
+      migrate({ players }) { return { players }; }
+      view() { return this.state.host ? null : this.state.players[this.userName.toUpperCase()].hand; }
+    }],
     "display name in join": [busy, class extends Cards { join() { assert.match(this.userName, /^[A-Z]/); } }],
     "region": [busy, class extends Cards { view() { return { eu: {} }[caller().region].flag; } join() { assert.ok(caller().region); } }],
     "claims that join saves": [busy, class extends Cards {

@@ -6,6 +6,11 @@ export type Origin = {
     room: RoomState;
     handler: Handler;
     input?: Call;
+    isPendingWork?: boolean;
+};
+export type Source = {
+    origin?: Origin;
+    name?: string;
 };
 /** Times the code that blocks one backend, tells the node which call it is, and has the watchdog end the process at the limit. */
 export declare class BlockingLimit {
@@ -14,6 +19,7 @@ export declare class BlockingLimit {
     constructor(timeout: number, log: Log);
     /** @param {AbortSignal} signal ends the watch */
     start(signal: AbortSignal): void;
-    sample(): boolean;
+    /** @param {number} ms */
+    sample(ms: number): boolean;
     recovered(): void;
 }

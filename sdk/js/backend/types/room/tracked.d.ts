@@ -12,6 +12,8 @@ export type IsRefusal = (result: any) => boolean;
 /** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
 export declare class TrackedFunctions {
     #private;
+    /** How many of the functions are on the stack. */
+    depth: number;
     /** @param {RoomState} room @param {Stalls} stalls @param {FailureStreaks} streaks */
     constructor(room: RoomState, stalls: Stalls, streaks: FailureStreaks);
     /** @template T @param {string} name @param {() => T} action @param {IsRefusal} [isRefusal] @returns {T} */
