@@ -89,15 +89,15 @@ func (s *Server) sweep(now time.Time) {
 type tokenExpiry struct {
 	room         wire.RoomID  // the session's room, which a new token must allow; never changes
 	dataHash     uint64       // of the data that the backend has got; never changes
+	isServer     bool         // as in entrance.Claims; never changes
 	expires      atomic.Int64 // Unix milliseconds, 0 for never
-	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
 	readerWaited atomic.Bool  // the reader was blocked since the last sweep
 
 	login *request.Login // replaces the other fields for a browser at a room's host; never changes
 }
 
 func newTokenExpiry(claims *entrance.Claims, room wire.RoomID) *tokenExpiry {
-	t := &tokenExpiry{room: room, dataHash: hashData(claims.Data)}
+	t := &tokenExpiry{room: room, dataHash: hashData(claims.Data), isServer: claims.Server}
 	t.set(claims.Expires)
 	return t
 }
@@ -191,7 +191,7 @@ func (c *client) measureIfCheap() {
 	}
 }
 
-// checkExpiry warns the client once when its token has less than a minute left, and closes the connection when the token has expired: with
+// checkExpiry warns the client while its token has less than a minute left, and closes the connection when the token has expired: with
 // CodeTokenExpired, or with CodeTryLater if its reader was blocked and may have missed a new token. For a browser at a room's host, it only
 // closes the connection when the login has ended.
 func (c *client) checkExpiry(now time.Time) {
@@ -216,8 +216,7 @@ func (c *client) checkExpiry(now time.Time) {
 		c.Close(wire.CodeTryLater, "The token expired while the client's messages were waiting")
 	case left <= 0:
 		c.Close(wire.CodeTokenExpired, "")
-	case left < time.Minute.Milliseconds() && c.expiry.warnedExpiry != expires:
-		c.expiry.warnedExpiry = expires
+	case left < time.Minute.Milliseconds(): // on every sweep, because the client's token server may be briefly down
 		c.transport.queueControl(wire.Frame{Type: wire.Token, Size: uint32((left + 999) / 1000)})
 		c.Flush()
 	}

@@ -119,6 +119,10 @@ func TestNativeTokenExpires(t *testing.T) {
 	if f := next(); f.Type != wire.Token || f.Size == 0 || f.Size > 60 {
 		t.Fatalf("warned by %v of %d s", f.Type, f.Size)
 	}
+	w.sweepAll(now.Add(15 * time.Second))
+	if f := next(); f.Type != wire.Token {
+		t.Fatalf("a client that has not renewed gets %v instead of another warning", f.Type)
+	}
 	auth.Expires = now.Add(time.Minute)
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte(goodToken)}))
 	testenv.WaitFor(t, "the session is extended", func() bool {

@@ -83,3 +83,20 @@ func TestNewTokenForAnotherRoom(t *testing.T) {
 	}
 	s.AwaitLeave(t)
 }
+
+// A ban spares the app's servers, so a session must lose that status with its claim.
+func TestNewTokenWithoutTheServerClaimEndsTheConnection(t *testing.T) {
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) {
+		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+	})
+	c := w.DialRaw(w.TCP)
+	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte("server.a.b")}))
+	n := &nativeClient{t: t, r: c}
+	n.readHello()
+	n.readFrame()
+	w.awaitSession()
+	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte("good.server.b")}))
+	if f := n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeGoingAway {
+		t.Errorf("got %v %d", f.Type, f.Code)
+	}
+}
