@@ -43,6 +43,8 @@ const encoder = new TextEncoder();
 const EVENTS = ["online", "pageshow", "visibilitychange"]; // the network may be back
 /** @type {Why} */
 const CLOSED = { code: 1000, reason: "Closed", final: true };
+/** @type {Why} */
+const LOGGED_OUT = { code: 4002, reason: "Logged out", final: true };
 
 /**
  * Connects to a room, and reconnects whenever the connection breaks.
@@ -124,7 +126,7 @@ export class Room {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
     warnUnknown("connect", options, "nodes, app, room, token, nickname, remember, unreliable, stayAtNode, keep, version, backendVersion, region, certificateHash, WebSocket");
     if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
-    if (!/^[0-9a-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
+    if (!/^[\da-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
     this.#options = { ...options, app: options.app.toLowerCase(), nodes, WebSocket };
     this.#keep = options.keep ?? 4 << 20;
@@ -186,7 +188,7 @@ export class Room {
     if (this.#closing) throw new Error("the room is closed");
     if (typeof data !== "string" && !data?.buffer) throw new TypeError("data must be text or a typed array: use JSON.stringify or new Uint8Array");
     const bytes = typeof data === "string" ? encoder.encode(data) // `slice` of a Buffer would not copy it
-      : new Uint8Array(data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength));
+      : new Uint8Array(data.buffer, data.byteOffset, data.byteLength).slice();
     if (how?.unreliable && bytes.length <= DATAGRAM) {
       this.#current?.sendUnreliable(bytes);
       return 0;
@@ -301,16 +303,16 @@ export class Room {
    * @returns {Promise<Reconnect>}
    */
   async #connect(nodes) {
-    const text = this.#token = await this.#getToken(nodes);
-    if (!text) return this.#handleEnd({ code: 4002, reason: "Logged out" });
-    const token = encoder.encode(text), previous = this.user;
+    const text = this.#token = await this.#getToken(nodes, this.#renew);
+    if (!text) return this.#handleEnd(LOGGED_OUT);
+    const size = encoder.encode(text).length, previous = this.user;
     this.user = userOf(text) || previous; // the node rejects a token that names nobody
     if (previous && previous !== this.user) {
       this.#abandon(); // nothing of the previous user may be sent as this one
       this.#handleEnd({ code: 1006, reason: "New user" });
     }
     if (this.#end) return "never";
-    if (token.length > MAX_TOKEN) return this.#handleEnd({ code: 4002, reason: `The token has ${token.length} bytes, and the limit is ${MAX_TOKEN}` });
+    if (size > MAX_TOKEN) return this.#handleEnd({ code: 4002, reason: `The token has ${size} bytes, and the limit is ${MAX_TOKEN}` });
     // A node that opens a connection only to refuse it must not keep overtaking a slower one.
     const [pipe, node] = await this.#open(nodes.filter((node, i) => !i || !this.#refusing.has(node)));
     this.#lastNode = node;
@@ -385,13 +387,13 @@ export class Room {
     this.#forget(this.#acked);
   }
 
-  /** @param {string[]} nodes the one to connect to comes first. A login removes those that it has found silent */
-  async #getToken(nodes) {
+  /** @param {string[]} nodes the one to connect to comes first. A login removes those that it has found silent @param {boolean} renew */
+  async #getToken(nodes, renew) {
     const { token, app, nickname, remember } = this.#options;
     if (typeof token === "string") return token;
-    if (token) return token(this.#renew);
-    if (remember) return remembered({ ...this.#options, nodes }, this.#renew ? this.#token : "", true);
-    if (this.#token && !this.#renew) return this.#token;
+    if (token) return token(renew);
+    if (remember) return remembered({ ...this.#options, nodes }, renew ? this.#token : "");
+    if (this.#token && !renew) return this.#token;
 
     const [text, node] = await staggered(nodes, (node) => login({ nodes: node, app, nickname }));
     nodes.splice(0, nodes.indexOf(node));
@@ -501,13 +503,13 @@ export class Room {
   /** Sends a new token before the current one expires. @param {Connection} connection */
   async #renewToken(connection) {
     const { token, remember, nodes } = this.#options;
-    if (typeof token === "string") return;
+    if (token ? typeof token === "string" : !remember) return;
     try {
-      const next = await (token ? token(true) : remember && remembered({ ...this.#options, nodes: [this.node, ...nodes] }, this.#token));
-      if (!next || userOf(next) !== this.user) return; // after a logout, the session lasts as long as its token
-      this.#token = next;
-      connection.send({ type: TOKEN, payload: encoder.encode(next) });
-    } catch {} // the node closes the connection at expiry, and the reconnect retries
+      const text = await this.#getToken([this.node, ...nodes], true);
+      if (!text) return this.#finish(LOGGED_OUT);
+      if (userOf(text) !== this.user) return; // the session lasts as long as its token
+      connection.send({ type: TOKEN, payload: encoder.encode(this.#token = text) });
+    } catch {} // the node asks again
   }
 
   /** Sends a message, split into fragments if necessary. @param {Connection} connection @param {{ seq: number, bytes: Uint8Array }} message */

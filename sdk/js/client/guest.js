@@ -18,7 +18,7 @@ export function guestTokens(options) {
 
   /** @param {boolean} renew */
   async function fetchToken(renew) {
-    if (options.remember) return remembered(options, renew ? token : "", true);
+    if (options.remember) return remembered(options, renew ? token : "");
     if (!token) return newUser({ ...options, remember: true }); // requests a renewable token, but stores nothing
     return renew ? renewToken(options, token) : token;
   }

@@ -23,46 +23,23 @@ export async function identify({ nodes, app, token, nickname, remember }) {
 
 /** The user whom some rooms act as. It keeps them from following a token to another user, as after a login in another tab. */
 export class Identity {
-  #source;
-  /** Whether `user` is fixed. Otherwise, the next token decides. */
-  #isBound;
+  /** The `token` option for those rooms. A room closes instead of presenting another user's token. @type {TokenOption} */
+  token;
 
   /** Use `identify` instead. @param {TokenOption} source @param {string} first */
   constructor(source, first) {
-    this.#source = source;
-    /** The user's ID, or "" if nobody is logged in yet. */
+    /** The user's ID, or "" until somebody has logged in. It never changes after that. */
     this.user = userOf(first);
-    this.#isBound = Boolean(this.user);
+    this.token = typeof source === "string" ? source : async (renew) => this.#check(await source(renew));
   }
 
-  /** Lets later rooms belong to another user. Existing rooms keep theirs. */
-  release() {
-    this.#isBound = false;
-  }
-
-  /**
-   * Returns the `token` option for one new room. That room closes instead of presenting another user's token.
-   * @returns {TokenOption}
-   */
-  tokenForRoom() {
-    const source = this.#source;
-    if (typeof source === "string") return source;
-
-    let owner = this.#isBound ? this.user : "";
-    return async (renew) => {
-      const token = await source(renew), user = userOf(token);
-      if (!user) return token; // the room handles a logout, and the node an invalid token
-      owner ||= this.#bind(user);
-      if (user !== owner) throw Object.assign(new Error("The login has changed; reload to continue"), { status: 401 });
-      return token;
-    };
-  }
-
-  /** @param {string} user */
-  #bind(user) {
-    if (!this.#isBound) this.user = user;
-    this.#isBound = true;
-    return this.user;
+  /** @param {string} token */
+  #check(token) {
+    const user = userOf(token);
+    this.user ||= user;
+    // The room handles a logout, and the node an invalid token.
+    if (user && user !== this.user) throw Object.assign(new Error("The login has changed; reload to continue"), { status: 401 });
+    return token;
   }
 }
 

@@ -91,18 +91,18 @@ export const newUser = async ({ nickname, remember, ...app }) =>
 /**
  * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
  * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or the node refuses the renewal
- * for good. After a temporary failure it returns the saved token, but throws if that token has expired or was rejected.
+ * for good. After a temporary failure it returns the saved token, but throws if that token has expired or is `old`.
  * @param {App & Guest} options
- * @param {string} [old] a token that must be replaced @param {boolean} [rejected] whether a node has rejected it
+ * @param {string} [old] a token that must be replaced
  * @returns {Promise<string>}
  */
-export const remembered = (options, old, rejected) => inTurn(async () => {
+export const remembered = (options, old) => inTurn(async () => {
   const { nickname } = options, slot = slotOf(options.app, options.remember), saved = slot.read();
   let token;
   if (saved) {
     const { iat, exp, name, renewable } = claimsOf(saved.token);
-    const used = Math.abs(Date.now() - saved.at) / 1000 / (exp - iat), isOld = saved.token === old;
-    if (confirmed[slot.name] && used < 0.5 && !isOld && (!nickname || nickname === name)) return saved.token;
+    const used = saved.token === old ? 1 : Math.abs(Date.now() - saved.at) / 1000 / (exp - iat); // the share of its lifetime
+    if (confirmed[slot.name] && used < 0.5 && (!nickname || nickname === name)) return saved.token;
 
     const tokens = [saved.token, ...saved.tokens ?? []];
     for (const candidate of tokens) {
@@ -112,7 +112,7 @@ export const remembered = (options, old, rejected) => inTurn(async () => {
         const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
         // An older node has no route for renewal, and its tokens are not renewable. Such a login lasts as long as its token.
         const oldNode = code === "not_found" || code === "not_renewable" && !renewable;
-        if ((oldNode || !code || status >= 429) && used < 1 && !(isOld && rejected)) return saved.token;
+        if ((oldNode || !code || status >= 429) && used < 1) return saved.token;
         if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
         saved.tokens = tokens.slice(0, 3);
       }

@@ -92,6 +92,13 @@ test("a renewal never presents another user's token", async (t) => {
   assert.equal(userOf(text((await socket.frame()).payload)), "ann");
 });
 
+test("a token function that logs out at a renewal closes the room", async (t) => {
+  const tokens = [tokenOf("ann"), ""], { node, room, events } = join(t, { token: () => tokens.shift(), stayAtNode: true }), socket = await accept(node, 0);
+  socket.say({ type: TOKEN });
+  await until(() => room.status === "closed");
+  assert.deepEqual(events.at(-1), ["status", "closed", { code: 4002, reason: "Logged out", final: true }]);
+});
+
 test("a token function retries by throwing, and logs out by returning nothing", async (t) => {
   let source = () => tokenOf("ann");
   const { node, room, events } = join(t, { token: () => source(), stayAtNode: true }), socket = await accept(node, 0);
@@ -110,7 +117,7 @@ test("a token function retries by throwing, and logs out by returning nothing", 
 });
 
 for (const remember of [false, true]) {
-  test(`a ${remember ? "remembered guest" : "token function"} opens later rooms as another user only after close`, async (t) => {
+  test(`a ${remember ? "remembered guest" : "token function"} never opens a room as another user, even after close`, async (t) => {
     let user = "guest1";
     fakeLogins(t);
     const { node, game } = await enter(t, remember ? { remember } : { token: () => tokenOf(user) });
@@ -122,9 +129,10 @@ for (const remember of [false, true]) {
     await bought;
 
     await game.close();
-    const next = game.shop();
-    await acceptTyped(node, 0);
-    assert.deepEqual([next.state, game.user], ["guest2", "guest2"]);
+    const next = game.shop(), retried = assert.rejects(next.buy(), { outcome: "failed", message: /login has changed/ });
+    await until(() => next.status === "closed" || node.sockets[0]);
+    assert.deepEqual([node.sockets, game.user], [[], "guest1"]);
+    await retried;
   });
 
   test(`a typed guest ${remember ? "with" : "without"} remember renews one login for all rooms`, async (t) => {

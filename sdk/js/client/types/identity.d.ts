@@ -10,15 +10,10 @@ export declare function identify({ nodes, app, token, nickname, remember }: App 
 /** The user whom some rooms act as. It keeps them from following a token to another user, as after a login in another tab. */
 export declare class Identity {
     #private;
-    /** The user's ID, or "" if nobody is logged in yet. */
+    /** The user's ID, or "" until somebody has logged in. It never changes after that. */
     user: string;
+    /** The `token` option for those rooms. A room closes instead of presenting another user's token. @type {TokenOption} */
+    token: TokenOption;
     /** Use `identify` instead. @param {TokenOption} source @param {string} first */
     constructor(source: TokenOption, first: string);
-    /** Lets later rooms belong to another user. Existing rooms keep theirs. */
-    release(): void;
-    /**
-     * Returns the `token` option for one new room. That room closes instead of presenting another user's token.
-     * @returns {TokenOption}
-     */
-    tokenForRoom(): TokenOption;
 }

@@ -26,12 +26,12 @@ export declare const newUser: ({ nickname, remember, ...app }: App & Guest) => P
 /**
  * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
  * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or the node refuses the renewal
- * for good. After a temporary failure it returns the saved token, but throws if that token has expired or was rejected.
+ * for good. After a temporary failure it returns the saved token, but throws if that token has expired or is `old`.
  * @param {App & Guest} options
- * @param {string} [old] a token that must be replaced @param {boolean} [rejected] whether a node has rejected it
+ * @param {string} [old] a token that must be replaced
  * @returns {Promise<string>}
  */
-export declare const remembered: (options: App & Guest, old?: string, rejected?: boolean) => Promise<string>;
+export declare const remembered: (options: App & Guest, old?: string) => Promise<string>;
 /**
  * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user, unless `remember` is set: then it
  * returns the remembered user's current token, usually without a request.

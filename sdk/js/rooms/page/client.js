@@ -61,8 +61,7 @@ export async function connect(options = {}) {
   /** @param {string} name @returns {import("./link.js").Dial} */
   const dial = (name) => (link) => {
     const keep = 2 * WINDOW * MAX_CALL; // so that `send` never throws
-    const token = identity.tokenForRoom();
-    const session = connectSession({ ...options, ...address, remember, token, keep, room: name, version: String(version ?? "") });
+    const session = connectSession({ ...options, ...address, remember, token: identity.token, keep, room: name, version: String(version ?? "") });
     forwardEvents(session, link, name);
     return session;
   };

@@ -61,13 +61,13 @@ function handleOf(link, call) {
 /**
  * @param {object} how
  * @param {string} [how.user] for a game whose user cannot change
- * @param {Pick<Identity, "user" | "release">} [how.identity]
+ * @param {Pick<Identity, "user">} [how.identity]
  * @param {number | undefined} how.version
  * @param {string} [how.scope] identifies the cluster and the app
  * @param {(room: string) => Dial} how.dial
  * @param {(link: Link, name: string, input: unknown) => Promise<unknown>} [how.call]
  */
-export function gameOf({ user = "", identity = { user, release() {} }, version, scope, dial, call = (link, name, input) => link.call(name, input) }) {
+export function gameOf({ user = "", identity = { user }, version, scope, dial, call = (link, name, input) => link.call(name, input) }) {
   /** @type {Map<string, { link: Link, handle: unknown }>} */
   const rooms = new Map();
   /** The open links of handles, hooks and stores. @type {Set<Link>} */
@@ -100,10 +100,6 @@ export function gameOf({ user = "", identity = { user, release() {} }, version, 
     return entrance;
   }
 
-  async function close() {
-    identity.release();
-    await Promise.all([...links].map((link) => link.close()));
-  }
-
+  const close = async () => void await Promise.all([...links].map((link) => link.close()));
   return withAnyName({ get user() { return identity.user; }, close }, entranceOf);
 }

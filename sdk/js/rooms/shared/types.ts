@@ -158,7 +158,7 @@ export interface Entrance<R> {
 
 /** A user's way into the rooms of a game: one function for each typed kind that joins a room, the user's ID, and `close`. */
 export type Game<Rooms> = { readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? Kind : never]: Entrance<Instance<Rooms[Kind]>> } & {
-  /** The ID of the user whose views all open rooms show. It can change only after `close`, or from "" at the first login. */
+  /** The ID of the user whose views all open rooms show. It never changes, except from "" at the first login. */
   readonly user: string;
   /** Closes all of the game's rooms, including those of hooks and stores. */
   close(): Promise<void>;
