@@ -119,10 +119,10 @@ func startFakeAdmin(t *testing.T) string {
 		"POST /v1/keys/5f2a9c01/use": admin.KeyID{ID: "5f2a9c01"},
 		"DELETE /v1/keys/77aa0000":   nil,
 
-		"PATCH /v1/apps/" + shopApp:                          changed,
-		"DELETE /v1/apps/" + gameApp:                         nil,
-		"DELETE /v1/apps/" + gameApp + "/secrets/" + gameApp: nil,
-		"POST /v1/apps/" + gameApp + "/tokens":               admin.Token{Token: "h.p.s", AppID: gameApp, User: "ann", Expires: fakeNow.Add(24 * time.Hour)},
+		"PATCH /v1/apps/" + shopApp:  changed,
+		"DELETE /v1/apps/" + gameApp: nil,
+		"DELETE /v1/apps/" + gameApp + "/secrets/" + gameApp + "?report=true": admin.RemovedSecret{AppID: gameApp, Fingerprint: gameApp, Disconnected: new(2)},
+		"POST /v1/apps/" + gameApp + "/tokens":                                admin.Token{Token: "h.p.s", AppID: gameApp, User: "ann", Expires: fakeNow.Add(24 * time.Hour)},
 	}
 	return serveResponses(t, responses)
 }

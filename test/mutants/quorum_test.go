@@ -11,6 +11,6 @@ var quorumMutants = []mutant{
 	{"a paused app blocks no link", "edge/bridge/lease.go", "if keepsLinks {", "if false && keepsLinks {", "edge", "Quorum"},
 	{"a paused broadcast blocks no link", "edge/room/batch.go", "if !b.permit.Held() {\n\t\t\treturn false", "if !b.permit.Wait(b.Env.Done()) {\n\t\t\treturn false", "edge", "Quorum"},
 	{"postponed frames are limited", "edge/bridge/lease.go", "case f.later.full():", "case false:", "edge", "FloodOfAPausedApp"},
-	{"a serving app's silent backend keeps its tunnel", "edge/owner/tunnel.go", "if servesWithoutQuorum {", "if false && servesWithoutQuorum {", "edge", "Quorum"},
+	{"a serving app's silent backend keeps its tunnel", "edge/owner/tunnel.go", "if servesWithoutQuorum ||", "if false && servesWithoutQuorum ||", "edge", "Quorum"},
 	{"a client learns of a lost quorum", "edge/room/outage.go", "case !permitted:", "case !permitted && false:", "edge", "LearnsOfANodeWithout"},
 }
