@@ -32,13 +32,6 @@ type blockingReport struct {
 	deadline time.Time // when the backend exits
 }
 
-// timeout describes the call after its tunnel has ended.
-func (r *blockingReport) timeout() crashes.Timeout {
-	t := r.Timeout
-	t.IsEarly = time.Until(r.deadline) > deadlineSlack
-	return t
-}
-
 // blockingReports has the latest report of one tunnel's watchdog. While it stands, the backend keeps its rooms although it is silent,
 // because a failover would hand the blocking call to the next backend. It is safe for concurrent use.
 type blockingReports struct {
@@ -104,6 +97,23 @@ func (b *blockingReports) get() *blockingReport {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.current
+}
+
+// timeout describes the blocking call after the tunnel has ended, or returns nil if there is none. It locks the rooms.
+func (b *blockingReports) timeout() *crashes.Timeout {
+	report := b.get()
+	if report == nil {
+		return nil
+	}
+
+	t := report.Timeout
+	t.IsEarly = time.Until(report.deadline) > deadlineSlack
+	for _, open := range b.tunnel.inFlight() {
+		if t.Call.Handler == wire.HandlerMessage && open.Sender == t.Call.Source {
+			t.LastQueued = max(t.LastQueued, open.Last)
+		}
+	}
+	return &t
 }
 
 // clear withdraws the report after a sign of life.

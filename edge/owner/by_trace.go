@@ -50,6 +50,7 @@ func (x *byTrace) send(f tunnel.Trace) { x.conn.Conn.SendTrace(f) }
 // Its zero value allows everything.
 type clearance struct {
 	refusal      string    // if set, the reason for which nothing may be sent
+	isLasting    bool      // the refusal follows a timeout, and lasts too long for a client to wait
 	tryAt        time.Time // if set, the frame must wait until then
 	onlyMessages bool      // the session may open at once, and only its messages wait for tryAt
 }
@@ -69,6 +70,9 @@ func (x *byTrace) clearToLoad(id wire.RoomID, epoch wire.Epoch, s *tunnel.Sessio
 	call := callOf(s)
 	if c.Refuses(call, x.conn.Backend, x.conn.Version, now) {
 		result.refusal = fmt.Sprintf("The room's handler %q has crashed its backends; try again later", c.Fatal[0].Handler)
+		if c.HasTimedOut() {
+			result.refusal, result.isLasting = "The room is unavailable, because its code has blocked the backend", true
+		}
 		return result
 	}
 	if !x.isOn() {
@@ -224,14 +228,14 @@ func (x *byTrace) sweep() {
 
 // report tells all nodes that the tunnel has ended and, unless the end was orderly, which rooms may have caused it. If the backend has
 // reported a blocking call, that call alone is to blame.
-func (x *byTrace) report(orderly bool, blocking *blockingReport) {
+func (x *byTrace) report(orderly bool, blocking *crashes.Timeout) {
 	c := x.conn
 	header := crashes.Header{App: c.process.App, Backend: c.Backend, Gen: c.Gen, Version: crashes.VersionHash(c.Version), Orderly: orderly}
 	report := crashes.Report{Header: header}
 	switch {
 	case orderly:
 	case blocking != nil:
-		report.AddTimeout(blocking.timeout(), x.lookup(blocking.Room).Record, x.endNow())
+		report.AddTimeout(*blocking, x.lookup(blocking.Room).Record, x.endNow())
 	default:
 		report.Records = x.judgeCrash()
 	}

@@ -77,7 +77,7 @@ func (n nativeTunnel) Ended(reason string) bool {
 		return false
 	}
 
-	t.env.CallWithRecover(func() { t.byTrace.report(orderly, t.blocking.get()) })
+	t.env.CallWithRecover(func() { t.byTrace.report(orderly, t.blocking.timeout()) })
 	if !orderly {
 		t.env.CallWithRecover(func() { t.byAcks.report(t.byTrace.isOn(), t.inFlight) })
 	}

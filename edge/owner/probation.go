@@ -39,15 +39,19 @@ func (p *probation) stop() {
 	}
 }
 
-// passCrashCheck reports whether the room's record of crashes lets the session open on its tunnel. If not, it either closes the session
-// with wire.CodeTryLater, or leaves it waiting until the handler call that is suspected of the crashes may run again.
+// passCrashCheck reports whether the room's record of crashes lets the session open on its tunnel. If not, it either closes the session,
+// or leaves it waiting until the handler call that is suspected of the crashes may run again.
 func (s *HostedSession) passCrashCheck() bool {
 	h := s.hosted
 	c := h.tunnel.byTrace.clearToLoad(h.room.ID, h.epoch, s.info)
 	s.onProbation = c.onlyMessages
 	if c.refusal != "" {
+		code := wire.CodeTryLater
+		if c.isLasting && !s.info.Kind.IsRequest() {
+			code = wire.CodePolicy // clients stop retrying, and fail their pending calls
+		}
 		s.Discard()
-		s.Kick(wire.CodeTryLater, c.refusal)
+		s.Kick(code, c.refusal)
 	} else if !c.tryAt.IsZero() && !h.probation.isRunning() {
 		h.startProbation(c.tryAt)
 	}

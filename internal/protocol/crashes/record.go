@@ -155,7 +155,7 @@ func (r *Record) Dropped(sender [16]byte) (numbers []uint64) {
 			numbers = append(numbers, c.Index)
 		}
 	}
-	return numbers
+	return append(numbers, r.droppedBetween(sender)...)
 }
 
 // FailedAlarm returns the time for which the room's newest fatal alarm was set, or 0 if no alarm is fatal. Record.AlarmCrashes is the

@@ -16,6 +16,8 @@ const (
 	timedOut = math.MaxUint8
 	// timeoutRefusal is how long calls are refused after a Timeout. It is long because each retry stops a whole backend.
 	timeoutRefusal = 24 * time.Hour
+	// maxQueued limits the messages that are dropped along with a blocking one. It is the most calls that a typed client has in flight.
+	maxQueued = 64
 )
 
 // A Culprit names the function that has blocked a backend.
@@ -29,6 +31,8 @@ type Timeout struct {
 	Culprit
 	Call   Call
 	Sender Call // for a client's reliable message, the join of its user
+	// LastQueued is the number of the sender's last message that was waiting behind the call, or 0.
+	LastQueued uint64
 
 	// IsEarly means that the tunnel ended before the backend's deadline. The call may have been merely slow, so it must do that twice.
 	IsEarly bool
@@ -65,7 +69,10 @@ func (r *Record) markTimedOut(t Timeout, end End) {
 		t.Call.Index = 0
 	}
 	r.markFatal(t.Call, end)
-	if isRepeat && t.Sender.hasSource() { // a player who sees no response clicks again, so more such messages are queued
+	if t.LastQueued > t.Call.Index { // a player who sees no response clicks again
+		r.markFatal(Call{t.Call.Handler, t.Call.Source, min(t.LastQueued, t.Call.Index+maxQueued)}, end)
+	}
+	if isRepeat && t.Sender.hasSource() {
 		r.markFatal(t.Sender, end)
 	}
 
@@ -85,4 +92,19 @@ func (r *Record) HasTimedOut() bool { return r.Findings == timedOut }
 // IsOldTimeout reports whether the record is only kept to recognize a repeated Timeout, and so needs no attention.
 func (r *Record) IsOldTimeout(now time.Time) bool {
 	return r.HasTimedOut() && !r.IsRefusing(now) && now.Sub(time.UnixMilli(r.At)) > TTL
+}
+
+// droppedBetween returns the numbers of a sender's messages that lie between two fatal ones after a Timeout. Those were queued behind the
+// blocking message, or were acknowledged long ago.
+func (r *Record) droppedBetween(sender [16]byte) (numbers []uint64) {
+	for i := 1; i < len(r.Fatal) && r.HasTimedOut(); i++ {
+		first, last := r.Fatal[i], r.Fatal[i-1]
+		if first.Handler != wire.HandlerMessage || first.Source != sender || last.Source != sender {
+			continue
+		}
+		for seq := first.Index + 1; seq < min(last.Index, first.Index+maxQueued); seq++ {
+			numbers = append(numbers, seq)
+		}
+	}
+	return numbers
 }

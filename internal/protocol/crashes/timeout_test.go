@@ -100,6 +100,17 @@ func TestFourthTimeoutOfAnEndpointRefusesItInsteadOfTheRoom(t *testing.T) {
 	}
 }
 
+// Proves rule 16.11.
+func TestMessagesQueuedBehindABlockingOneAreDroppedWithIt(t *testing.T) {
+	for last, want := range map[uint64]int{0: 1, 5: 1, 6: 2, 9: 5, 1000: maxQueued + 1} {
+		c := addTimeout(&Log{Backends: liveBackends{}}, 3, Timeout{Call: annSends(5), LastQueued: last}, End{At: start})
+		dropped := slices.Sorted(slices.Values(c.Dropped(annSends(0).Source)))
+		if len(dropped) != want || dropped[0] != 5 || dropped[want-1] != uint64(4+want) || c.IsRefusing(start) {
+			t.Errorf("with messages up to %d, the node drops %v: %+v", last, dropped, c)
+		}
+	}
+}
+
 // The network may fail during a slow call, but a loop that runs out of memory ends every backend early.
 //
 // Proves rule 16.11.

@@ -106,6 +106,18 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
     });
   }
 
+  test("in a call that the player repeats, who is locked out with an error after the second loop", async (t) => {
+    const game = await startGame(t), table = (await game.as("ann")).table("1");
+    await Promise.all([1, 2, 3].map(() => assert.rejects(table.loop(), { outcome: "unknown" })));
+    assert.equal(await table.move(), 1);
+    await checkOnePause(game);
+
+    await game.add();
+    await assert.rejects(table.loop(), { outcome: "unknown" });
+    assert.match(table.error.message, /has blocked the backend/);
+    assert.equal(await (await game.as("bob")).table("1").move(), 2);
+  });
+
   test("in a timer, whose room is quarantined only briefly, because other rooms may share the timer", async (t) => {
     const game = await startGame(t), chat = connectPlain({ ...game.access("ann"), room: "chat:1" });
     chat.send("timer");
@@ -125,7 +137,7 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
 
   test("in a view, whose room is quarantined", async (t) => {
     const game = await startGame(t);
-    (await game.as("ann")).table("1").breakView().catch(() => {});
+    await assert.rejects((await game.as("ann")).table("1").breakView(), { outcome: "unknown" });
     const { action, function: name, time, retryAt } = await game.crashOf("table:1");
     assert.deepEqual([action, name, Date.parse(retryAt) - Date.parse(time)], ["quarantined", "table.view", 86_400_000]);
     await checkOnePause(game);
@@ -170,6 +182,7 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
       chat.send("before");
       await until(() => received.length);
       chat.send("loop");
+      await new Promise((resolve) => chat.on("lost", resolve));
       chat.send("after");
       await until(() => received.includes("after"));
       await checkOnePause(game);
@@ -185,7 +198,9 @@ describe("the watchdog spares", { concurrency: 5 }, () => {
   });
 
   test("functions that exceed the limit only together", async (t) => {
-    const game = await startGame(t), table = (await game.as("ann")).table("1");
+    const game = new Game(t, devNode);
+    await game.add();
+    const table = (await game.as("ann")).table("1");
     await table.startSteps();
     await until(() => table.state.moves === 4 || game.exits);
     assert.equal(game.exits, 0, game.stderr);
