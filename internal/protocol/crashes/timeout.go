@@ -81,7 +81,7 @@ func (r *Record) markTimedOut(t Timeout, end End) {
 	r.AlarmCrashes, r.AlarmRuns = 0, 0
 	r.Lifted = end.OnlySuspects
 	r.clearSuspect()
-	if !t.IsGuess {
+	if !t.IsGuess || isRepeat {
 		r.Findings = timedOut
 	}
 }

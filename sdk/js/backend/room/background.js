@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { isPromise } from "node:util/types";
-import { runAs } from "./rejections.js";
+import { currentContext, runAs } from "./rejections.js";
 /** @import { RoomState } from "./room.js" */
 
 class BlockingError extends Error {
@@ -42,8 +42,8 @@ export class BackgroundWork {
     if (this.#skipped.includes(index)) throw new BlockingError(`${name} blocked a backend for longer than functionTimeout, and does not run again`);
 
     /** @type {import("./blocking.js").Origin} */
-    const origin = { room: this.#room, handler: "work", input: { index }, isPendingWork: true };
-    const end = () => void (origin.isPendingWork = false);
+    const origin = { room: this.#room, handler: "work", input: { index }, isPendingWork: true, parent: currentContext()?.origin };
+    const end = () => void Object.assign(origin, { isPendingWork: false, parent: undefined });
     let result;
     try {
       result = runAs(origin, name, work);

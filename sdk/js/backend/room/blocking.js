@@ -16,7 +16,7 @@ import { watchdog } from "./watchdog.js";
 
 /**
  * One call of a handler or of background work. It stays the context of every promise and timer that the call starts.
- * @typedef {{ room: RoomState, handler: Handler, input?: Call, isPendingWork?: boolean }} Origin
+ * @typedef {{ room: RoomState, handler: Handler, input?: Call, isPendingWork?: boolean, parent?: Origin }} Origin
  */
 /** @typedef {{ origin?: Origin, name?: string }} Source */
 
@@ -59,7 +59,7 @@ export class BlockingLimit {
     // Between two microtasks, Node's own code has no context.
     const stack = blockedStack();
     this.#last = currentContext() ?? (FRAME_OUTSIDE_NODE.test(stack) ? {} : this.#last);
-    const { origin, name } = this.#last, time = this.#times.get(origin) ?? { total: 0, longest: 0 };
+    const origin = this.#last.origin && outermost(this.#last.origin), { name } = this.#last, time = this.#times.get(origin) ?? { total: 0, longest: 0 };
     this.#times.set(origin, time);
     time.total += ms;
     time.longest = Math.max(time.longest, ms); // this gap is not counted, because it may be a garbage collection
@@ -88,6 +88,12 @@ export class BlockingLimit {
   }
 }
 
+/** @param {Origin} origin */
+const isRunning = (origin) => Boolean(origin.isPendingWork) || origin.room.failures.running === origin;
+
+/** Work counts as its starter's while that runs, because the starter may be the loop. @param {Origin} origin @returns {Origin} */
+const outermost = (origin) => origin.parent && isRunning(origin.parent) ? outermost(origin.parent) : origin;
+
 /** What the log and the node are told about blocking code. */
 class Blame {
   #origin;
@@ -98,7 +104,7 @@ class Blame {
   constructor(origin, name) {
     const { failures } = origin.room;
     this.#origin = origin;
-    this.#isRunning = Boolean(origin.isPendingWork) || failures.running === origin;
+    this.#isRunning = isRunning(origin);
     /** Whether the code has outlived what started it. A timer or a connection may then serve other rooms too. */
     this.isGuess = !this.#isRunning && !failures.functions.depth;
     this.#name = cleanName(`${this.isGuess ? "a callback of " : ""}${name ?? nameInLog(origin.handler)}`);

@@ -6,13 +6,14 @@ import { Room, call, isDryRun, task } from "../../rooms/server/rooms.js";
 import { note, serveInFleet } from "./typed-process.js";
 
 const { TUNNEL, USES_TLS, NO_TIMEOUT } = process.env;
+const NAP = new Int32Array(new SharedArrayBuffer(4));
 
 /** Blocks like any loop, but spares the CPU. The time of a suspension does not count. */
 function spin(ms = Infinity) {
   note("any", "spin");
   for (let left = ms; left > 0;) {
     const start = Date.now();
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    Atomics.wait(NAP, 0, 0, 20);
     const elapsed = Date.now() - start;
     left -= elapsed < 5000 ? elapsed : 0;
   }
@@ -73,6 +74,7 @@ class Arena extends Room {
 const chat = {
   save: () => "",
   async message(room, session, message) {
+    for (let step = 0; String(message) === "work"; step++) await room.work("step", String(step), () => Atomics.wait(NAP, 0, 0, 20));
     if (String(message) === "timer") return void setTimeout(spin, 10);
     if (String(message) !== "loop") return session.send(message);
     session.send("the tunnel is now writing");

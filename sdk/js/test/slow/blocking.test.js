@@ -126,6 +126,14 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
     assert.deepEqual([name, Date.parse(retryAt) - Date.parse(time)], ["a callback of message", 15_000]);
   });
 
+  test("in a handler that starts short work forever", async (t) => {
+    const game = await startGame(t), chat = connectPlain({ ...game.access("ann"), room: "chat:1" });
+    t.after(() => chat.close());
+    chat.send("work");
+    const { handler, action } = await game.crashOf("chat:1");
+    assert.deepEqual([handler, action], ["message", "message_dropped"]);
+  });
+
   test("with a single backend, whose next process does not run the call", async (t) => {
     const game = await startGame(t, { backends: 1 }), table = (await game.as("ann")).table("1");
     const failed = assert.rejects(table.loop(), { outcome: "unknown" });

@@ -7,6 +7,7 @@ export type Origin = {
     handler: Handler;
     input?: Call;
     isPendingWork?: boolean;
+    parent?: Origin;
 };
 export type Source = {
     origin?: Origin;
