@@ -14,9 +14,9 @@ export { TestGame, startGame } from "../../sdk/js/rooms/types/server/testing.js"
 export type { CallOptions, RateLimit } from "../../sdk/js/rooms/types/server/call.js";
 export type { ServerOptions } from "../../sdk/js/rooms/types/server/server-client.js";
 export type { Task, TaskContext, TaskDefinition, TaskFailure } from "../../sdk/js/rooms/types/server/task.js";
-export type { TaskInfo } from "../../sdk/js/rooms/types/server/task-runner.js";
+export type { TaskInfo } from "../../sdk/js/rooms/types/server/tasks/runner.js";
 export type { Rooms, TypedOptions } from "../../sdk/js/rooms/types/server/handlers.js";
-export type { ErrorContext } from "../../sdk/js/rooms/types/server/reporter.js";
+export type { ErrorContext } from "../../sdk/js/rooms/types/server/host/reporter.js";
 export type { RoomEvent } from "../../sdk/js/rooms/types/server/room.js";
 export type { GameOptions } from "../../sdk/js/rooms/types/page/client.js";
 export type {

@@ -4,7 +4,7 @@
 import { directoryBucket, serve } from "@trunkline/backend";
 import { z } from "zod";
 import { memoryBucket } from "../backend/testing/backend.js";
-import { Publisher } from "../rooms/server/publisher.js";
+import { Publisher } from "../rooms/server/views/publisher.js";
 import { Room, call, handlersOf } from "../rooms/server/rooms.js";
 import { UNITS, VIEWERS, importPeer } from "./rooms-shared.js";
 /** @import { Handlers } from "@trunkline/backend" */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Rope, openStore, readRoom } from "../backend/backend.js";
 import { memoryBucket } from "../backend/testing/backend.js";
-import { IncrementalJSON } from "../rooms/server/incremental-json.js";
+import { IncrementalJSON } from "../rooms/server/storage/incremental-json.js";
 import { seeded } from "./typed.js";
 
 const textOf = (content) => String(content instanceof Rope ? content.toBuffer() : content);

@@ -6,7 +6,7 @@ import { z } from "zod";
 import { readRoom } from "../backend/backend.js";
 import { recordName, recordNumbers } from "../backend/store/store.js";
 import { memoryBucket } from "../backend/testing/backend.js";
-import { IncrementalJSON } from "../rooms/server/incremental-json.js";
+import { IncrementalJSON } from "../rooms/server/storage/incremental-json.js";
 import { Room, call, refuse, task } from "../rooms/server/rooms.js";
 import { until } from "./node.js";
 import { isDelta } from "./stores.js";

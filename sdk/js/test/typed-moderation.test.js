@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
 import { Room, call, caller, event, kick, refuse } from "../rooms/server/rooms.js";
-import { RateLimits } from "../rooms/server/rate-limits.js";
+import { RateLimits } from "../rooms/server/calls/rate-limits.js";
 import { gatedBucket, start, when } from "./typed.js";
 
 const mod = { user: "mod", data: { role: "mod" } }, rateLimit = { calls: 2, per: 3_600_000 };

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Link } from "../rooms/page/link.js";
-import { Replies } from "../rooms/server/replies.js";
+import { Replies } from "../rooms/server/calls/replies.js";
 import { checkJSON } from "../rooms/shared/json.js";
 import { apply, diff } from "../rooms/shared/patch.js";
 import { seeded } from "./typed.js";

@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { connectServer } from "../rooms/server/server-client.js";
-import { Receipts } from "../rooms/server/receipts.js";
+import { Receipts } from "../rooms/server/calls/receipts.js";
 import { Room, call, refuse } from "../rooms/server/rooms.js";
 import { until } from "./node.js";
 import { gatedBucket, start } from "./typed.js";

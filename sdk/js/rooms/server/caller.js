@@ -2,7 +2,7 @@
 // name on `Room`.
 
 import { checkCode } from "./room.js";
-import { currentRun } from "./run.js";
+import { currentRun } from "./host/run.js";
 
 /**
  * The client that a function serves, as `caller` returns it.

@@ -1,22 +1,22 @@
 import { CloseError } from "@trunkline/backend";
 import { REFUSED, nameOf } from "../shared/protocol.js";
-import { answer } from "./ask.js";
-import { recordBuiltins } from "./builtins.js";
-import { needsNoCommit, receiveMessage } from "./calls.js";
-import { DryRun, checkDryRunOption } from "./dry-run.js";
-import { Host, isCopy } from "./host.js";
-import { inspect, isInspection } from "./inspector.js";
-import { Kind } from "./kind.js";
+import { answer } from "./host/ask.js";
+import { recordBuiltins } from "./state/prototype-pollution.js";
+import { needsNoCommit, receiveMessage } from "./calls/client-calls.js";
+import { DryRun, checkDryRunOption } from "./host/dry-run.js";
+import { Host, isCopy } from "./host/host.js";
+import { inspect, isInspection } from "./host/inspector.js";
+import { Kind } from "./host/kind.js";
 import { MAX_TIMEOUT_MS } from "./options.js";
-import { receiveFailure, receivePost } from "./posts.js";
-import { RecentErrors } from "./recent-errors.js";
-import { Reporter } from "./reporter.js";
-import { whileLoading } from "./run.js";
-import { isServerCall, receiveServerCall } from "./server-calls.js";
+import { receiveFailure, receivePost } from "./host/posts.js";
+import { RecentErrors } from "./host/recent-errors.js";
+import { Reporter } from "./host/reporter.js";
+import { whileLoading } from "./host/run.js";
+import { isServerCall, receiveServerCall } from "./calls/server-calls.js";
 /** @import { Caller, Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
-/** @import { Settings } from "./host.js" */
-/** @import { ErrorContext } from "./reporter.js" */
+/** @import { Settings } from "./host/host.js" */
+/** @import { ErrorContext } from "./host/reporter.js" */
 
 /** A game's kinds of rooms by their names. Each is a class that extends `Room`, or has plain handlers. @typedef {Record<string, RoomClass | Handlers>} Rooms */
 /** The `room.data` of a typed room. @typedef {{ host: Host }} Loaded */

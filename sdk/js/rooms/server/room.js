@@ -1,7 +1,7 @@
 // The building blocks of a game's classes: Room, event, refuse and copy.
 
 import { Refusal } from "../shared/errors.js";
-import { isolatedCopy, noteRefusal, runOf } from "./run.js";
+import { isolatedCopy, noteRefusal, runOf } from "./host/run.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
 

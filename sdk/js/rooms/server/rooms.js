@@ -8,7 +8,7 @@ export { call } from "./call.js";
 export { caller, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
 export { Room, copy, event, refuse } from "./room.js";
-export { isDryRun } from "./run.js";
+export { isDryRun } from "./host/run.js";
 export { serve } from "./serve.js";
 export { task } from "./task.js";
 
@@ -21,9 +21,9 @@ export { task } from "./task.js";
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
 /** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */
-/** @typedef {import("./task-runner.js").TaskInfo} TaskInfo */
+/** @typedef {import("./tasks/runner.js").TaskInfo} TaskInfo */
 /** @typedef {import("./task.js").TaskFailure} TaskFailure */
 /** @typedef {import("./room.js").PostOptions} PostOptions */
 /** @typedef {import("./handlers.js").Rooms} Rooms */
 /** @typedef {import("./handlers.js").TypedOptions} TypedOptions */
-/** @typedef {import("./reporter.js").ErrorContext} ErrorContext */
+/** @typedef {import("./host/reporter.js").ErrorContext} ErrorContext */

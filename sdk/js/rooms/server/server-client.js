@@ -8,9 +8,9 @@ import { CallError, Refusal, isRefusal } from "../shared/errors.js";
 import { DEFAULT_APP, encodeUse, nameOf } from "../shared/protocol.js";
 import { accessOf, variable } from "./environment.js";
 import { MAX_KEY, checkCount, checkOptions } from "./options.js";
-import { RETRY_WINDOW_MS } from "./receipts.js";
+import { RETRY_WINDOW_MS } from "./calls/receipts.js";
 /** @import { AppAccess } from "@trunkline/backend" */
-/** @import { ServerReply } from "./server-calls.js" */
+/** @import { ServerReply } from "./calls/server-calls.js" */
 
 export { CallError, Refusal, isRefusal };
 

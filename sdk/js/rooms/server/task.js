@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { MAX_KEY, MAX_TIMEOUT_MS, checkCount, checkOptions } from "./options.js";
-import { isolatedCopy, runOf } from "./run.js";
+import { isolatedCopy, runOf } from "./host/run.js";
 
 /**
  * What a task's `work` gets besides its input.

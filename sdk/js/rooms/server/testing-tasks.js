@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 /** @import { TestApp } from "@trunkline/backend/testing" */
 /** @import { Loaded } from "./handlers.js" */
-/** @import { Host } from "./host.js" */
+/** @import { Host } from "./host/host.js" */
 /** @import { SavedTask } from "./task.js" */
 
 const POLL_MS = 2;

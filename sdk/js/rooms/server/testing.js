@@ -8,14 +8,14 @@ import { gameOf, withAnyName } from "../page/game.js";
 import { TRY_LATER, nameOf } from "../shared/protocol.js";
 import { connectServer } from "./server-client.js";
 import { handlersOf, withoutTypedOptions } from "./handlers.js";
-import { describePost } from "./posts.js";
+import { describePost } from "./host/posts.js";
 import { TestTasks } from "./testing-tasks.js";
 /** @import { Handlers } from "@trunkline/backend" */
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
 /** @import { Connection, Link } from "../page/link.js" */
 /** @import { Game, RoomClass, ServerClient } from "../shared/types.js" */
-/** @import { Host } from "./host.js" */
-/** @import { TaskInfo } from "./task-runner.js" */
+/** @import { Host } from "./host/host.js" */
+/** @import { TaskInfo } from "./tasks/runner.js" */
 /** @import { Loaded, TypedOptions, Rooms } from "./handlers.js" */
 
 /** The default timeout of a step. It exceeds the time for which a page waits in a missing room. */

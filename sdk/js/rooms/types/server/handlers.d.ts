@@ -1,7 +1,7 @@
-import { Host } from "./host.js";
+import { Host } from "./host/host.js";
 import type { Handlers, Options } from "@trunkline/backend";
 import type { RoomClass } from "../shared/types.js";
-import type { ErrorContext } from "./reporter.js";
+import type { ErrorContext } from "./host/reporter.js";
 export type Rooms = Record<string, RoomClass | Handlers>;
 export type Loaded = {
     host: Host;

@@ -3,7 +3,7 @@ export { call } from "./call.js";
 export { caller, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
 export { Room, copy, event, refuse } from "./room.js";
-export { isDryRun } from "./run.js";
+export { isDryRun } from "./host/run.js";
 export { serve } from "./serve.js";
 export { task } from "./task.js";
 export type Definition = import("../shared/types.js").Definition;
@@ -15,12 +15,12 @@ export type CallerInfo = import("./caller.js").CallerInfo;
 export type Task<Input> = import("./task.js").Task<Input>;
 export type TaskContext = import("./task.js").TaskContext;
 export type TaskDefinition<Input, Result> = import("./task.js").TaskDefinition<Input, Result>;
-export type TaskInfo = import("./task-runner.js").TaskInfo;
+export type TaskInfo = import("./tasks/runner.js").TaskInfo;
 export type TaskFailure = import("./task.js").TaskFailure;
 export type PostOptions = import("./room.js").PostOptions;
 export type Rooms = import("./handlers.js").Rooms;
 export type TypedOptions = import("./handlers.js").TypedOptions;
-export type ErrorContext = import("./reporter.js").ErrorContext;
+export type ErrorContext = import("./host/reporter.js").ErrorContext;
 /** @typedef {import("../shared/types.js").Definition} Definition */
 /** @typedef {import("../shared/types.js").FailedPost} FailedPost */
 /** @template Data @typedef {import("./room.js").RoomEvent<Data>} RoomEvent */
@@ -30,9 +30,9 @@ export type ErrorContext = import("./reporter.js").ErrorContext;
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
 /** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */
-/** @typedef {import("./task-runner.js").TaskInfo} TaskInfo */
+/** @typedef {import("./tasks/runner.js").TaskInfo} TaskInfo */
 /** @typedef {import("./task.js").TaskFailure} TaskFailure */
 /** @typedef {import("./room.js").PostOptions} PostOptions */
 /** @typedef {import("./handlers.js").Rooms} Rooms */
 /** @typedef {import("./handlers.js").TypedOptions} TypedOptions */
-/** @typedef {import("./reporter.js").ErrorContext} ErrorContext */
+/** @typedef {import("./host/reporter.js").ErrorContext} ErrorContext */

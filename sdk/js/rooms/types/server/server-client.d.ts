@@ -1,7 +1,7 @@
 import { CallError, Refusal, isRefusal } from "../shared/errors.js";
 import type { AppAccess } from "@trunkline/backend";
 /** @import { AppAccess } from "@trunkline/backend" */
-/** @import { ServerReply } from "./server-calls.js" */
+/** @import { ServerReply } from "./calls/server-calls.js" */
 export { CallError, Refusal, isRefusal };
 export type ServerClient<Rooms> = import("../shared/types.js").ServerClient<Rooms>;
 export type ServerCallOptions = import("../shared/types.js").ServerCallOptions;

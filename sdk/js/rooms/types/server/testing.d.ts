@@ -1,8 +1,8 @@
 import type { Handlers } from "@trunkline/backend";
 import type { TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing";
 import type { Game, RoomClass, ServerClient } from "../shared/types.js";
-import type { Host } from "./host.js";
-import type { TaskInfo } from "./task-runner.js";
+import type { Host } from "./host/host.js";
+import type { TaskInfo } from "./tasks/runner.js";
 import type { TypedOptions, Rooms } from "./handlers.js";
 /**
  * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set

@@ -1,0 +1,83 @@
+// Runs the method that a server calls with `POST /call`, once for all of its retries. server-client.js is the other end.
+//
+// It does not use the SDK's Idempotency-Key, which an exception or an older release's 400 would consume.
+
+import { checkJSON, copyJSON, isRecord } from "../../shared/json.js";
+import { MAX_KEY } from "../options.js";
+import { FunctionError, messageOf } from "../host/reporter.js";
+import { isThenable } from "../host/timeout.js";
+/** @import { Host } from "../host/host.js" */
+/** @import { CallIdentity, Kept } from "./receipts.js" */
+
+/**
+ * `unknownFor` is the time in ms since the first attempt whose response was lost.
+ * @typedef {CallIdentity & { method: string, args: unknown[], unknownFor?: number }} ServerCall
+ */
+/**
+ * The body of a response. After an `error`, the call has changed nothing, except that "unknown" cannot tell. "deleting" asks for a retry.
+ * @typedef {Kept & { error?: keyof typeof STATUSES, message?: string }} ServerReply
+ */
+
+/** An error status keeps the request from putting a new room into the store. */
+const STATUSES = { invalid: 400, mismatch: 422, unknown: 409, failed: 500, deleting: 503 }, STATUS_OF_ABSENCE = 422;
+
+/** @param {Request} request */
+export const isServerCall = (request) => request.method === "POST" && new URL(request.url).pathname === "/call";
+
+/** @param {Host} host @param {Request} request */
+export async function receiveServerCall(host, request) {
+  const { status, reply } = await runServerCall(host, await request.json().catch(() => undefined));
+  return Response.json({ serverCall: 1, ...reply }, { status });
+}
+
+/** @param {keyof typeof STATUSES} error @param {string} message @returns {{ status: number, reply: ServerReply }} */
+const fail = (error, message) => ({ status: STATUSES[error], reply: { error, message } });
+
+/** @param {Host} host @param {unknown} call @returns {Promise<{ status: number, reply: ServerReply }>} */
+export async function runServerCall(host, call) {
+  if (!isValid(call)) return fail("invalid", `send { method, args, key } with JSON arguments and a key of 1 to ${MAX_KEY} characters`);
+  const { record, presence } = host, { method, args, unknownFor = 0 } = call, first = record.receipts.find(call, method, args);
+  if (first === "mismatch") return fail("mismatch", "the key was already used with other arguments");
+  if (first) return { status: 200, reply: first };
+  if (record.phase === "deleted") return fail("deleting", "the room is being deleted");
+  if (unknownFor && performance.now() - host.replacedAt <= unknownFor) return fail("unknown", "the room was deleted, perhaps after it ran the call");
+
+  // An outcome without a receipt does not bind an earlier attempt, which may still be in transit.
+  const unknown = (/** @type {string} */ how) => fail("unknown", `${how}, but an earlier attempt got no response and may still run`);
+  let hasRun = false, isAsync = false;
+  const action = () => {
+    hasRun = true;
+    const result = host.instance.method(method)(.../** @type {unknown[]} */ (copyJSON(args, "args")));
+    isAsync = isThenable(result);
+    return result;
+  };
+  try {
+    const { effects, isUsed } = host, outcome = await host.runIfPresent({ name: method, action, returns: true });
+    if (!hasRun || record.phase === "missing") {
+      return unknownFor ? unknown(`the room refused with ${JSON.stringify(outcome.refused)}`) : { status: STATUS_OF_ABSENCE, reply: outcome };
+    }
+    // A read may simply run again, unless its caller has a key or an earlier attempt may still be in transit. An async method may act outside.
+    const needsReceipt = host.effects > effects || isAsync || call.key !== undefined || unknownFor > 0;
+    if (needsReceipt) record.receipts.add(call, method, args, outcome);
+    host.isUsed = isUsed || needsReceipt; // a read does not create a room
+    await presence.admitWaiting();
+    return { status: 200, reply: outcome };
+  } catch (error) {
+    host.report(error);
+    const message = messageOf(error instanceof FunctionError ? error.cause : error);
+    return unknownFor ? unknown(`the method threw (${message})`) : fail("failed", message);
+  }
+}
+
+/** @param {unknown} call @returns {call is ServerCall} */
+function isValid(call) {
+  if (!isRecord(call) || typeof call.method !== "string" || !Array.isArray(call.args)) return false;
+  try {
+    checkJSON(call.args, "args");
+  } catch {
+    return false;
+  }
+  const { key, client, n, settled, within, unknownFor = 0 } = call, id = key === undefined ? client : key;
+  const numbers = key === undefined ? [unknownFor, n, settled, within] : [unknownFor];
+  return typeof id === "string" && id.length > 0 && id.length <= MAX_KEY && numbers.every(Number.isSafeInteger);
+}

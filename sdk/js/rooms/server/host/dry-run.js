@@ -1,0 +1,146 @@
+// Tests a copy of a typed room for a rollout. A copy has no sessions, and may have no users, so the test has to make some things up. An
+// exception that those could explain is inconclusive, and is not reported. docs/internals/design/typed-rooms.md has the rules.
+
+import { isRecord } from "../../shared/json.js";
+import { seal } from "../state/draft.js";
+import { currentRun, isolatedCopy } from "./run.js";
+/** @import { Host } from "./host.js" */
+/** @import { Caller } from "./run.js" */
+
+/** A user who joins or views, and the online users including that one. @typedef {{ caller: Caller, online: readonly string[] }} Visitor */
+
+const OPTIONAL = ["join", "tick"];
+const MAX_VIEWERS = 8;
+/** The ID of the made-up user. */
+const STRANGER = "dry-run";
+
+/** @param {unknown} names */
+export function checkDryRunOption(names) {
+  if (Array.isArray(names) && names.every((name) => OPTIONAL.includes(name))) return;
+  throw new TypeError('invalid dryRun: pass an array with "join", "tick" or both; the constructor, migrate and view are always dry-run');
+}
+
+/** The dry run of one loaded copy. */
+export class DryRun {
+  #host;
+
+  /** @param {Host} host */
+  constructor(host) {
+    this.#host = host;
+  }
+
+  /** Runs the views, and optionally a join, and reports their failures. It leaves the copy as it was loaded. @param {boolean} joins */
+  async run(joins) {
+    const host = this.#host, { record, instance } = host, { state, online, phase, alarmAt, tasks } = host.moment;
+    if (phase !== "present") return;
+
+    for (const user of online.slice(0, MAX_VIEWERS)) {
+      host.hasReadPlaceholder = false;
+      this.#view(this.#online(user), true);
+    }
+    if (!online.length) this.#view(this.#stranger(), !instance.object.join);
+    if (joins && instance.object.join) await this.#join();
+
+    // The ticks must not see the effects of a made-up join.
+    Object.assign(record, { state, online, phase });
+    host.alarm.set(alarmAt, tasks);
+    host.hasReadPlaceholder = false;
+  }
+
+  /** Runs one tick, and throws its exception unless this tick or an earlier one has read a placeholder. @param {() => unknown} tick */
+  async tick(tick) {
+    try {
+      await tick();
+    } catch (error) {
+      if (!this.#host.hasReadPlaceholder) throw error;
+    }
+  }
+
+  /** @param {Visitor} visitor @param {boolean} hasJoined whether the state is what it would be after the visitor's `join` */
+  #view(visitor, hasJoined) {
+    const host = this.#host, { record } = host;
+    let readState = false;
+    const failure = this.#tryView(visitor, hasJoined ? record.state : watch(record.state, () => readState = true));
+    if (!failure) return;
+
+    const failsForEveryone = !host.hasReadPlaceholder && !readState; // otherwise the view may rely on `join`
+    if (failsForEveryone || record.isMigrated && this.#worksOnceRepaired(visitor)) host.report(failure.error);
+  }
+
+  /**
+   * Reports whether a failed view works once the state's missing fields have their initial values. That proves nothing if the fields
+   * merely let the view bypass a placeholder.
+   * @param {Visitor} visitor
+   */
+  #worksOnceRepaired(visitor) {
+    const host = this.#host, { record, instance, hasReadPlaceholder } = host;
+    host.hasReadPlaceholder = false;
+    const failure = this.#tryView(visitor, seal(withMissing(record.state, seal(isolatedCopy(instance.firstState, "state")))));
+    const hasBypassed = hasReadPlaceholder && !host.hasReadPlaceholder;
+    host.hasReadPlaceholder ||= hasReadPlaceholder;
+    return !failure && !hasBypassed;
+  }
+
+  /** Returns undefined if the view works. @param {Visitor} visitor @param {object} state */
+  #tryView({ caller, online }, state) {
+    try {
+      this.#host.tryView({ ...this.#host.moment, state, online }, caller);
+    } catch (error) {
+      return { error };
+    }
+  }
+
+  /**
+   * Lets an online user join again, or else a stranger. `leave` may have outside effects and never runs, so in a class that has it, a
+   * second `join` would be a situation that no real room is in.
+   */
+  async #join() {
+    const host = this.#host, { record, instance } = host, user = record.online.at(-1);
+    const visitor = user === undefined || instance.object.leave ? this.#stranger() : this.#online(user);
+    host.hasReadPlaceholder = false;
+    try {
+      const { refused } = await host.run({ name: "join", action: () => instance.object.join?.(), ...visitor });
+      if (!refused && record.phase === "present") this.#view(visitor, true); // a placeholder that `join` has read may be in the state
+    } catch (error) {
+      if (!host.hasReadPlaceholder) host.report(error);
+    }
+  }
+
+  /** A room saves only a user's ID, so all else is a placeholder. @param {string} user @returns {Visitor} */
+  #online(user) {
+    const caller = watch({ user, name: user, region: "" }, (key) => key === "user" || key === "from" || this.#notePlaceholder());
+    return { caller, online: this.#host.record.online };
+  }
+
+  /** @returns {Visitor} */
+  #stranger() {
+    const note = () => this.#notePlaceholder(), online = Object.freeze([...new Set([...this.#host.record.online, STRANGER])]);
+    return { caller: watch({ user: STRANGER, name: STRANGER, region: "" }, note), online: watch(online, note) };
+  }
+
+  #notePlaceholder() {
+    if (currentRun()) this.#host.hasReadPlaceholder = true; // the Host reads them too
+  }
+}
+
+/** @template T @param {T} value @param {(key: string | symbol) => unknown} onRead @returns {T} */
+function watch(value, onRead) {
+  if (typeof value !== "object" || !value) return value;
+  return new Proxy(value, {
+    get(target, key) {
+      onRead(key);
+      return Reflect.get(target, key);
+    },
+  });
+}
+
+/**
+ * Returns a state in which the fields that it lacks have their initial values. If that repairs a view, the migration has lost them.
+ * @param {any} state @param {unknown} first @returns {any}
+ */
+function withMissing(state, first) {
+  if (state === undefined) return first;
+  if (!isRecord(state) || !isRecord(first)) return state;
+  const filled = Object.entries(first).map(([field, value]) => [field, withMissing(Object.hasOwn(state, field) ? state[field] : undefined, value)]);
+  return { ...state, ...Object.fromEntries(filled) };
+}

@@ -1,0 +1,301 @@
+import { CloseError } from "@trunkline/backend";
+import { Refusal } from "../../shared/errors.js";
+import { checkJSON, copyJSON } from "../../shared/json.js";
+import { Alarm } from "./alarm.js";
+import { askRoom } from "./ask.js";
+import { BuiltinWatch } from "../state/prototype-pollution.js";
+import { storeOnceCreated } from "../calls/first-incarnation.js";
+import { Presence } from "./presence.js";
+import { Publisher, checkEvents } from "../views/publisher.js";
+import { RoomRecord } from "../storage/record.js";
+import { FunctionError, LateUseError } from "./reporter.js";
+import { Run, callerOf } from "./run.js";
+import { checkInputs } from "../task.js";
+import { TaskRunner } from "../tasks/runner.js";
+import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
+/** @import { Room } from "@trunkline/backend" */
+/** @import { Outcome } from "../../shared/protocol.js" */
+/** @import { Instance, Kind } from "./kind.js" */
+/** @import { Change } from "../views/publisher.js" */
+/** @import { Reporter } from "./reporter.js" */
+/** @import { Caller, Invocation, Moment, Surroundings } from "./run.js" */
+
+/**
+ * @typedef {object} Action
+ * @property {() => unknown} action
+ * @property {readonly string[]} [online] replaces the room's list if the function succeeds
+ * @property {boolean} [returns] whether the caller gets the result
+ * @property {boolean} [hasSafeInput] whether the input is known to name no built-in, which allows a cheaper check
+ * @property {boolean} [lacksCaller] whether nobody could receive a refusal. One that is thrown, as by `ask`, then counts as an exception
+ * @property {Moment} [moment] what a read-only function sees instead of the current room
+ */
+/** A function to run. `create` has rules of its own. @typedef {Invocation & Action} Step */
+/** @typedef {{ rejoinWait: number, functionTimeout?: number, maxMessage?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
+
+/** The size limit of a call's result as JSON, in bytes, because results are kept for retries. The answer to an `ask` is exempt. */
+const MAX_RESULT = 32 << 10;
+const MAX_DETAIL = 1000;
+/** How long a deleted room waits for its pages to fetch their last replies and leave. Its alarm then removes it from the store. */
+const LAST_REPLIES_MS = 10_000;
+
+/** Reports whether a room is a copy that a rollout tests. @param {Room} room */
+export const isCopy = (room) => room.epoch === 0n;
+
+/** One loaded room. It runs each function of the room's class, and applies its changes together or not at all. */
+export class Host {
+  /** Set when a function reads a value that a copy has to make up, such as `this.sessions`. Only a dry run resets and reads it. */
+  hasReadPlaceholder = false;
+  /** Counts the functions that have had any effect. */
+  effects = 0;
+  #timeout;
+  #hasReportedLateUse = false;
+
+  /**
+   * Creates a room's object and its parts from the saved content. It throws if the room cannot be loaded.
+   * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings
+   */
+  constructor(kind, room, id, settings) {
+    const { functionTimeout, reporter } = settings;
+    this.kind = kind;
+    this.room = room;
+    this.settings = settings;
+    /** Whether the room was stored or has run a function, unlike one that was only read or was loaded for a misspelled name. */
+    this.isUsed = Boolean(room.saved);
+    this.isCopy = isCopy(room);
+    this.#timeout = functionTimeout;
+    /** @type {Surroundings} */
+    this.surroundings = {
+      isCopy: this.isCopy,
+      nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
+      nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
+      sessions: () => {
+        this.hasReadPlaceholder = true;
+        return room.sessions;
+      },
+      ask: async (target, question, run) => {
+        // A placeholder could make the real target throw, which would count against the release.
+        if (this.isCopy && this.hasReadPlaceholder) throw new Error("a dry run cannot ask another room after it has read a placeholder");
+        return askRoom(this, target, question, run);
+      },
+      warn: (name, topic, text) => reporter.warn(`${kind.name}.${name}`, topic, text),
+      runAfterEnd: (ended) => this.#runAfterEnd(ended),
+    };
+
+    /** @type {Instance} */
+    this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.surroundings));
+    this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
+    this.rateLimits = this.record.rateLimits;
+    /** When the room was loaded, if it may have replaced a deleted room then. */
+    this.replacedAt = storeOnceCreated(this) ? performance.now() : -Infinity;
+    /** @type {Alarm} */
+    this.alarm = new Alarm(this);
+    /** @type {Presence} */
+    this.presence = new Presence(this, settings.rejoinWait);
+    /** @type {TaskRunner} */
+    this.tasks = new TaskRunner(this);
+    this.publisher = new Publisher(room, this.moment, { version: kind.version, life: this.record.life }, {
+      viewerOf: (moment) => (session, before) => this.#viewOf(moment, callerOf(session), before),
+      watch: (showAll) => this.#watchViews(showAll),
+    }, kind.isOptimistic);
+  }
+
+  /** @returns {Moment} */
+  get moment() {
+    const { state, online, tasks, phase } = this.record;
+    return { state, online, tasks, phase, alarmAt: this.alarm.time };
+  }
+
+  /**
+   * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
+   * and both leave the room unchanged.
+   * @param {Step} step
+   * @returns {Promise<Outcome>}
+   */
+  async run(step) {
+    const { kind, instance, room } = this;
+    const name = step.name in instance.object ? `${kind.name}.${step.name}` : kind.name; // an unknown name may be a client's text
+    const outcome = await room.track(name, () => this.#execute(step), (outcome) => "refused" in outcome);
+    if (this.presence.hasKicks) await this.presence.finishKicks();
+    return outcome;
+  }
+
+  /**
+   * Runs a function like `run`, but refuses it if the room is deleted or missing. A `create` that succeeds makes a missing room present
+   * instead, and is refused if the room exists.
+   * @param {Step} step
+   * @returns {Promise<Outcome>}
+   */
+  runIfPresent(step) {
+    const { phase } = step.moment ?? this.record, creates = step.name === "create" && step.access !== "read";
+    if (phase === "deleted") return Promise.resolve({ refused: "deleted" });
+    if (phase === "missing" && !creates) return Promise.resolve({ refused: "not-found" });
+    if (phase === "present" && creates && this.kind.needsCreate) return Promise.resolve({ refused: "exists" });
+    return this.run(step);
+  }
+
+  /** Publishes the room's current state to its pages. @param {Omit<Change, "moment">} [extra] */
+  publish(extra) {
+    this.publisher.add({ moment: this.moment, ...extra });
+  }
+
+  /**
+   * Reports an error by throwing it inside `room.do`, where the SDK catches it, so that the log, a rollout and the test kit learn of it.
+   * @param {unknown} error
+   * @param {string} [source] the function to blame, such as "match.join", for an error that no function has thrown
+   */
+  report(error, source) {
+    const fail = () => {
+      throw error;
+    };
+    void this.room.do(source ? () => this.room.track(source, fail) : fail);
+  }
+
+  /** Computes a user's view and discards it. @param {Moment} moment @param {Caller} viewer */
+  tryView(moment, viewer) {
+    this.#attempt("view", () => this.#viewOf(moment, viewer, undefined));
+  }
+
+  /**
+   * A synchronous function ends without yielding, so that no other room sees its writes to borrowed objects.
+   * @param {Step} step @returns {Outcome | Promise<Outcome>}
+   */
+  #execute(step) {
+    const { name, action, moment = this.moment, online = moment.online, access = "write" } = step;
+    const run = new Run(this.surroundings, online === moment.online ? moment : { ...moment, online }, step);
+    if (access !== "write") run.builtins.arm(); // its state has no guard
+
+    let result;
+    try {
+      result = run.enter(action);
+    } catch (error) {
+      return this.#finish(step, run, { error });
+    }
+    if (!isThenable(result)) return this.#finish(step, run, { result });
+
+    const running = Promise.resolve(result);
+    run.hasAwaited = true;
+    return withTimeout(running, this.#timeout, `${this.kind.name}.${name}`).then((value) => this.#finish(step, run, { result: value }), (error) => {
+      if (error instanceof FunctionTimeout) run.timeOut(running);
+      return this.#finish(step, run, { error });
+    });
+  }
+
+  /** @param {Step} step @param {Run} run @param {{ result: unknown } | { error: unknown }} end @returns {Outcome} */
+  #finish(step, run, end) {
+    const { returns, lacksCaller } = step;
+    try {
+      run.checkWrites(Boolean(step.hasSafeInput) && "result" in end); // an exception may come from damage that a quick check missed
+      if ("error" in end) throw end.error;
+      const { result } = end;
+      if (result instanceof Refusal) return outcomeOf(result);
+      if (run.refusedWith) throw new Error(`refuse(${JSON.stringify(run.refusedWith)}) lacks a return or a throw; a helper that only checks should return a code instead`);
+
+      const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
+      if (run.access !== "read") checkResult(value);
+      if (run.events.length) checkEvents(run.events, this.settings.maxMessage);
+      if (run.access === "write") this.#apply(run);
+      return { value };
+    } catch (error) {
+      if (error instanceof Refusal && !lacksCaller) return outcomeOf(error);
+      throw new FunctionError(this.kind.name, step, run.explain(error));
+    } finally {
+      run.end();
+    }
+  }
+
+  /** Runs synchronous game code that has no draft. @template T @param {string} name @param {() => T} action @returns {T} */
+  #attempt(name, action) {
+    return this.room.track(`${this.kind.name}.${name}`, () => {
+      let isQuick = false;
+      try {
+        try {
+          const result = action();
+          isQuick = name === "view";
+          return result;
+        } finally {
+          new BuiltinWatch().check(isQuick);
+        }
+      } catch (error) {
+        throw error instanceof FunctionError || error instanceof CloseError ? error : new FunctionError(this.kind.name, { name }, error);
+      }
+    });
+  }
+
+  /** @param {() => void} showAll */
+  #watchViews(showAll) {
+    try {
+      this.#attempt("view", showAll);
+    } catch (error) {
+      this.report(error);
+    }
+  }
+
+  /**
+   * Applies a run's effects to the room, and publishes any change with the run's events. If a check fails, for example because the state
+   * is not JSON, it throws and has changed nothing.
+   * @param {Run} run
+   */
+  #apply(run) {
+    const { room, record } = this, before = this.moment, state = run.finishState();
+    const movesAlarm = run.alarmAt !== before.alarmAt, changesTasks = run.tasks !== before.tasks || run.isDeleting;
+    if (movesAlarm && run.alarmAt !== null && !this.instance.object.alarm) throw new Error("alarmAt is set, but the class has no function alarm; add it");
+    if (changesTasks) checkInputs(run.tasks);
+    room.checkPosts(run.posts);
+    if (run.isDeleting) this.alarm.set(Date.now() + (run.online.length ? LAST_REPLIES_MS : 0), []);
+    else if (movesAlarm || changesTasks) this.alarm.set(run.alarmAt, run.tasks);
+
+    for (const { target, data, region } of run.posts) room.post(target, data, { region });
+    record.state = state;
+    record.online = run.online;
+    record.phase = run.isDeleting ? "deleted" : run.name === "create" ? "present" : before.phase;
+    this.isUsed = true;
+
+    const showsChange = state !== before.state || run.online !== before.online || movesAlarm || record.phase !== before.phase;
+    const publishes = showsChange || run.events.length || run.posts.length;
+    if (publishes || changesTasks) this.effects++;
+    if (publishes) this.publish({ events: run.events, kicked: run.kicks.map(({ user }) => user) });
+    if (changesTasks) this.tasks.advance();
+    for (const { user, code } of run.kicks) this.presence.kick(user, code);
+  }
+
+  /** @param {Moment} moment @param {Caller} viewer @param {unknown} before the viewer's previous view */
+  #viewOf(moment, viewer, before) {
+    /** @type {Invocation} */
+    const invocation = { name: "view", caller: viewer, access: "read" };
+    const run = new Run(this.surroundings, moment, invocation);
+    try {
+      const view = run.enter(() => checkJSON(this.instance.object.view?.(), "view", before)) ?? null;
+      return { view, isPersonal: run.hasReadCaller };
+    } catch (error) {
+      throw new FunctionError(this.kind.name, invocation, error);
+    } finally {
+      run.end();
+    }
+  }
+
+  /**
+   * Returns a run without effect, for code that uses the room after its function has returned. It reports the room's first such use as an
+   * error, but does not throw, because an exception in a timer would end the process.
+   * @param {Run} [ended]
+   */
+  #runAfterEnd(ended) {
+    if (!this.#hasReportedLateUse && !ended?.hasTimedOut) {
+      const error = new LateUseError(this.kind.name, ended);
+      this.report(error, error.source.function);
+      this.#hasReportedLateUse = true;
+    }
+    const run = new Run(this.surroundings, this.moment, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
+    run.end();
+    return run;
+  }
+}
+
+/** @param {unknown} result */
+function checkResult(result) {
+  if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
+    throw new RangeError("the result exceeds the limit of 32 KiB; show large data in the view");
+  }
+}
+
+/** @param {Refusal} refusal @returns {Outcome} */
+const outcomeOf = ({ code, message }) => ({ refused: code, detail: message === code ? undefined : message.slice(0, MAX_DETAIL) });

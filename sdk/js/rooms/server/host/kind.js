@@ -1,0 +1,131 @@
+import { nameOf } from "../../shared/protocol.js";
+import { Call } from "../call.js";
+import { checkCount } from "../options.js";
+import { Room, RoomEvent, construct } from "../room.js";
+import { adopt, runOf } from "./run.js";
+import { Task, definitionOf } from "../task.js";
+/** @import { Definition, RoomClass } from "../../shared/types.js" */
+/** @import { Surroundings } from "./run.js" */
+/** @import { CheckedDefinition } from "../task.js" */
+
+/** The methods of a room's class that only this package calls, and that pages and other rooms cannot reach. */
+const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick", "postFailed"];
+/** The names that a call (first list) or a kind (second list) cannot have, because a page's room handle or game object uses them. */
+const TAKEN_BY_HANDLES = ["id", "state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
+const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];
+const DEFAULT_TICK_MS = 1000;
+
+/** One typed kind of room. It checks its class when the backend starts, holds the version and tick interval, and creates rooms' objects. */
+export class Kind {
+  #Class;
+  #all;
+
+  /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
+  constructor(name, Class, all) {
+    if (!(Class.prototype instanceof Room)) throw new TypeError(`the kind ${name} must be a class that extends Room, or an object with handlers`);
+    if (isTaken(name, TAKEN_BY_GAMES)) throw new TypeError(`a kind cannot have the name ${name}, which pages use for something else; rename it`);
+    this.name = name;
+    this.#Class = Class;
+    this.#all = all;
+
+    const sample = construct(Class, "");
+    checkMembers(Class.name, sample);
+    this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
+    /** The tick interval in milliseconds, or 0 for a kind without ticks. */
+    this.tickEvery = sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0;
+    /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
+    this.isOptimistic = Reflect.get(Class, "optimistic") === true;
+    this.isIncremental = Reflect.get(Class, "incremental") === true;
+    this.hasPostFailed = Boolean(sample.postFailed);
+    /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
+    this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;
+  }
+
+  /**
+   * Returns the name of the room with this class and ID. It throws if the class is no kind of the game.
+   * @param {RoomClass} Class @param {string} id
+   */
+  nameOfRoom(Class, id) {
+    const kind = this.#all.get(Class);
+    if (!kind) throw new TypeError(`the class ${Class?.name} is no kind of this backend; add it to the rooms`);
+    return nameOf(kind, id);
+  }
+
+  /** @param {string} id @param {Surroundings} surroundings */
+  instantiate(id, surroundings) {
+    return new Instance(construct(this.#Class, id), surroundings);
+  }
+}
+
+/**
+ * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls,
+ * events and tasks, and finds the methods that other rooms and servers may call.
+ */
+export class Instance {
+  /** @type {Map<unknown, Call<unknown, unknown>>} */
+  calls = new Map();
+  /** @type {Map<string, CheckedDefinition>} */
+  tasks = new Map();
+  /** The field name of each event and task. @type {Map<object, string>} */
+  memberNames = new Map();
+
+  /** @param {Room & Definition} object @param {Surroundings} surroundings */
+  constructor(object, surroundings) {
+    this.object = object;
+    this.firstState = object.state ?? {};
+    for (const [name, member] of Object.entries(object)) {
+      if (member instanceof Call) this.calls.set(name, member);
+      const definition = definitionOf(member);
+      if (definition) this.tasks.set(name, definition);
+      if (definition || member instanceof RoomEvent) this.memberNames.set(member, name);
+    }
+    for (const member of [object, ...this.memberNames.keys()]) adopt(member, surroundings);
+
+    Object.defineProperty(object, "state", {
+      get: () => runOf(object).state,
+      set(state) {
+        runOf(object).state = state;
+      },
+    });
+    Object.freeze(object); // any other field would be neither saved nor undone
+  }
+
+  /**
+   * Returns the named method, bound to the room's object, for other rooms and servers. It throws for a hook, a member of Room or a missing method.
+   * @param {unknown} name @returns {(...args: unknown[]) => unknown}
+   */
+  method(name) {
+    const method = isReachable(name) && Reflect.get(this.object, name), hint = this.calls.has(name) ? ", only a call for pages" : "";
+    if (typeof method !== "function") throw new TypeError(`the room has no method ${JSON.stringify(name)} for other rooms${hint}`);
+    return method.bind(this.object);
+  }
+
+  /** Lists the names that `method` accepts, without running any getter. */
+  methodNames() {
+    const names = [];
+    for (let owner = this.object; owner !== Room.prototype; owner = Object.getPrototypeOf(owner)) {
+      const members = Object.entries(Object.getOwnPropertyDescriptors(owner));
+      names.push(...members.filter(([name, { value }]) => isReachable(name) && typeof value === "function").map(([name]) => name));
+    }
+    return [...new Set(names)].sort();
+  }
+}
+
+/** @param {unknown} name @returns {name is string} */
+const isReachable = (name) => typeof name === "string" && !(name in Room.prototype) && !HOOKS.includes(name);
+
+/** @param {string} name @param {string[]} names */
+const isTaken = (name, names) => names.includes(name) || name in Object.prototype;
+
+/** @param {string} className @param {object} object */
+function checkMembers(className, object) {
+  for (const [name, member] of Object.entries(object)) {
+    if (name === "create" && member instanceof Call && member.isUnsaved) throw new TypeError(`${className}.create cannot be unsaved`);
+    const isTakenForCall = member instanceof Call && (isTaken(name, TAKEN_BY_HANDLES) || HOOKS.includes(name));
+    const isTakenForTask = member instanceof Task && (name === "create" || HOOKS.includes(name));
+    if (name in Room.prototype || isTakenForCall || isTakenForTask) {
+      const advice = name === "alarmAt" ? "assign it in a function, such as join" : "rename it";
+      throw new TypeError(`${className} cannot have its own ${name}, because that name has a meaning in all rooms; ${advice}`);
+    }
+  }
+}

@@ -1,0 +1,71 @@
+// Runs the method that a post to a typed room names, and the room's `postFailed` when one of its own posts fails.
+
+import { CloseError } from "@trunkline/backend";
+import { REFUSED, TRY_LATER, encodeUse } from "../../shared/protocol.js";
+/** @import { PostFailure } from "@trunkline/backend" */
+/** @import { FailedPost } from "../../shared/types.js" */
+/** @import { Host } from "./host.js" */
+
+/** How many characters of a lost post the log shows, so that an operator can repair the loss. */
+const MAX_LOGGED = 500;
+
+/** Parses the JSON `["method", argument, ...]` into `{ method, args }`, and returns undefined for anything else. @param {string} text */
+export function decodeUse(text) {
+  try {
+    const use = JSON.parse(text);
+    return Array.isArray(use) && typeof use[0] === "string" ? { method: use[0], args: use.slice(1) } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns a post's method and arguments. A post to plain handlers has no method, and its text is the argument. @param {Buffer} data */
+export const describePost = (data) => decodeUse(String(data)) ?? { method: "", args: [String(data)] };
+
+/**
+ * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
+ * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room. A post of `postFailed`
+ * from the room itself runs that hook again, and a deleted room only reports it as lost.
+ * @param {Host} host @param {Buffer} data @param {string} from
+ */
+export async function receivePost(host, data, from) {
+  const use = decodeUse(String(data));
+  if (!use) throw new CloseError(REFUSED, 'a post to a typed room must be ["method", argument, ...]');
+
+  const { method, args } = use, { object } = host.instance, isOwnFailure = method === "postFailed" && from === host.room.name;
+  if (host.record.phase === "deleted") {
+    if (isOwnFailure) return reportLost(host, String(data));
+    throw new CloseError(TRY_LATER, "the room is being deleted"); // its successor gets the post
+  }
+
+  const action = () => isOwnFailure ? object.postFailed?.(args[0]) : host.instance.method(method)(...args);
+  const { refused } = await host.runIfPresent({ name: method, action, caller: { from }, lacksCaller: isOwnFailure }).catch((error) => {
+    host.report(error);
+    throw new CloseError(TRY_LATER, `${method} has thrown; see the log of the target's backend`);
+  });
+  if (refused && !isOwnFailure) throw new CloseError(REFUSED, refused);
+}
+
+/**
+ * Runs the room's `postFailed`. If that throws, the room reports the exception and posts the failure to itself, so that it is retried like
+ * any other post. A deleted room only reports the loss.
+ * @param {Host} host @param {PostFailure} failure
+ */
+export async function receiveFailure(host, { target, data, reason, detail }) {
+  /** @type {FailedPost} */
+  const failed = { target, reason, detail, ...describePost(data) };
+  const retry = encodeUse("postFailed", [failed]); // encoded now, because the function may modify its argument
+  if (host.record.phase === "deleted") return reportLost(host, retry);
+
+  try {
+    await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed), lacksCaller: true });
+  } catch (error) {
+    host.report(error);
+    host.room.post(host.room.name, retry); // if that throws too, the SDK reloads the room and tries again
+  }
+}
+
+/** @param {Host} host @param {string} failure */
+function reportLost(host, failure) {
+  host.report(new Error(`a post has failed, and its sender is deleted: ${failure.slice(0, MAX_LOGGED)}`), `${host.kind.name}.postFailed`);
+}

@@ -1,0 +1,167 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { CloseError } from "@trunkline/backend";
+import { JOIN_FAILED, REFUSED, TRY_LATER } from "../../shared/protocol.js";
+import { isFirstLife } from "../calls/first-incarnation.js";
+import { callerOf } from "./run.js";
+/** @import { Session } from "@trunkline/backend" */
+/** @import { Host } from "./host.js" */
+
+/** How long a page waits for the `create` of a missing room. A lobby's reply may reach the page before its post reaches the room. */
+const CREATE_WAIT_MS = 5000;
+
+/** Turns a room's sessions into users who join and leave. The list of those users is saved, so a crash neither repeats a join nor loses a leave. */
+export class Presence {
+  #host;
+  /** The sessions that wait for `create`, each with a unique object by which an outdated timer is ignored. @type {Map<Session, object>} */
+  #waiting = new Map();
+  /** The users who were online at the load and may still reconnect. */
+  #absent;
+  /** The kicked users whose `leave` has yet to run. @type {string[]} */
+  #leaving = [];
+  /** The code with which each kicked session is about to be closed. @type {WeakMap<Session, string>} */
+  #kicked = new WeakMap();
+
+  /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
+  constructor(host, rejoinWait) {
+    this.#host = host;
+    this.#absent = new Set(host.record.online);
+    if (this.#absent.size && !host.isCopy) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
+  }
+
+  /**
+   * Runs the room's `join` and takes a session's user online, unless the user is online already. In a missing room, the session waits for
+   * `create` instead. Throws a CloseError if the session has no user, or the room is being deleted or refuses the user.
+   * A refusal is only final once every absent user has reconnected or left.
+   * @param {Session} session
+   */
+  async join(session) {
+    const { record, instance } = this.#host, { user } = session;
+    if (this.#kicked.has(session)) return;
+    if (!user) throw new CloseError(REFUSED, "login-required");
+    this.#absent.delete(user);
+    if (record.online.includes(user)) return;
+    if (record.phase === "deleted") throw new CloseError(TRY_LATER, "The room is being deleted");
+    if (record.phase === "missing") return this.#awaitCreate(session);
+
+    const online = Object.freeze([...record.online, user]);
+    const { refused } = await this.#host.run({ name: "join", action: () => instance.object.join?.(), caller: callerOf(session), online });
+    if (refused && this.#absent.size) throw new CloseError(TRY_LATER, "The room is waiting for its users to reconnect");
+    if (refused) throw new CloseError(REFUSED, refused);
+  }
+
+  /** Restarts a page's wait for a missing room, which that page may be about to create. Call it on a message or a reconnect. @param {Session} session */
+  noteActivity(session) {
+    if (this.#waiting.has(session)) this.#awaitCreate(session);
+  }
+
+  /** Once the room has been created, runs the join of each session that has waited for that, and closes those whose join fails. */
+  async admitWaiting() {
+    if (this.#host.record.phase === "missing") return;
+    for (const session of this.#waiting.keys()) {
+      this.#waiting.delete(session);
+      try {
+        await this.join(session);
+      } catch (error) {
+        this.#turnAway(session, error);
+      }
+    }
+  }
+
+  /** @param {Session} session */
+  async leave(session) {
+    const { record, room } = this.#host;
+    this.#waiting.delete(session);
+    // Deleting a room that was never stored would leave a tombstone.
+    if (record.phase === "missing" && !room.sessions.length) return isFirstLife(record.life) ? room.release() : room.delete();
+    await this.#depart(session.user);
+  }
+
+  /** Closes the sessions of a user whom a function has taken offline, after the commit. @param {string} user @param {string} code */
+  kick(user, code) {
+    const { room, publisher, isCopy } = this.#host, sessions = room.sessions.filter((session) => session.user === user);
+    if (isCopy) return;
+    this.#leaving.push(user);
+    for (const session of sessions) this.#kicked.set(session, code);
+    void room.committed().then(async (isStored) => {
+      await nextTurn(); // the Publisher learns of the same commit, which may have a reply for these sessions
+      if (!isStored) return;
+      publisher.flush();
+      for (const session of sessions) session.close(REFUSED, code);
+    });
+  }
+
+  /** @param {Session} session */
+  kickCodeOf(session) {
+    return this.#kicked.get(session);
+  }
+
+  get hasKicks() {
+    return this.#leaving.length > 0;
+  }
+
+  /** Runs the `leave` of each kicked user. Call it in the handler that has kicked them, so that one commit has both. */
+  async finishKicks() {
+    for (const user of this.#leaving.splice(0)) await this.#runLeave(user).catch((error) => this.#host.report(error));
+  }
+
+  #dropAbsent() {
+    for (const user of this.#absent) {
+      void this.#host.room.do(() => this.#depart(user).finally(() => this.#absent.delete(user)));
+    }
+  }
+
+  /**
+   * Takes a user without sessions offline, runs `leave` and publishes the change. The user is gone even if `leave` throws. A deleted room
+   * runs no `leave`, and is removed from the store when its last user goes.
+   * @param {string} user
+   */
+  async #depart(user) {
+    const { record, room } = this.#host;
+    if (!record.online.includes(user) || room.sessions.some((session) => session.user === user && !this.#kicked.has(session))) return;
+
+    record.online = Object.freeze(record.online.filter((other) => other !== user));
+    if (record.phase === "deleted" && !record.online.length) return room.delete();
+    await this.#runLeave(user);
+  }
+
+  /** @param {string} user */
+  async #runLeave(user) {
+    const host = this.#host;
+    host.record.replies.noteDeparture(user);
+    try {
+      await host.runIfPresent({ name: "leave", action: () => host.instance.object.leave?.(), caller: { user }, lacksCaller: true });
+    } finally {
+      host.publish();
+    }
+  }
+
+  /**
+   * Lists a session as waiting, and closes it as "not-found" unless its room is created within CREATE_WAIT_MS. The time counts from the
+   * commit, after which the page has its answer. It starts again if the page is disconnected when it runs out.
+   * @param {Session} session
+   */
+  #awaitCreate(session) {
+    const { room } = this.#host, wait = {};
+    const giveUp = () => {
+      if (this.#waiting.get(session) !== wait) return;
+      if (session.connected) session.close(REFUSED, "not-found");
+      else this.#awaitCreate(session);
+    };
+    this.#waiting.set(session, wait);
+    void room.committed().then(() => setTimeout(() => void room.do(giveUp), CREATE_WAIT_MS).unref());
+  }
+
+  /**
+   * Closes a session whose join has failed, with the CloseError's code, or with TRY_LATER after reporting any other error. It first waits
+   * for the commit and sends the pending replies, because the session may have called `create`.
+   * @param {Session} session @param {unknown} error
+   */
+  #turnAway(session, error) {
+    const { room, publisher } = this.#host, { code, message } = error instanceof CloseError ? error : new CloseError(TRY_LATER, JOIN_FAILED);
+    if (!(error instanceof CloseError)) this.#host.report(error);
+    void room.committed().then(() => {
+      publisher.flush();
+      session.close(code, message);
+    });
+  }
+}

@@ -1,0 +1,307 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+import { checkJSON, copyJSON } from "../../shared/json.js";
+import { encodeUse } from "../../shared/protocol.js";
+import { BuiltinWatch } from "../state/prototype-pollution.js";
+import { Draft } from "../state/draft.js";
+import { originalOf } from "../state/loans.js";
+/** @import { Session } from "@trunkline/backend" */
+/** @import { EventMessage } from "../../shared/protocol.js" */
+/** @import { RoomClass } from "../../shared/types.js" */
+/** @import { Phase } from "../storage/record.js" */
+/** @import { SavedTask } from "../task.js" */
+
+/**
+ * An immutable snapshot of a room between two functions.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Moment
+ */
+/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
+/** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
+/**
+ * @typedef {object} Invocation
+ * @property {string} name the function's name
+ * @property {Caller} [caller]
+ * @property {Access} [access]
+ * @property {boolean} [isTask] whether the function is one of a task's handlers
+ * @property {number} [depth] the length of the chain of asks that led to the function
+ */
+/** @typedef {{ message: EventMessage, user?: string }} Emitted */
+
+/**
+ * What a function can reach besides the room's Moment: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
+ * @typedef {object} Surroundings
+ * @property {boolean} isCopy whether the room is a copy in a dry run
+ * @property {(Class: RoomClass, id: string) => string} nameOf
+ * @property {(member: object) => string} nameOfMember
+ * @property {() => Session[]} sessions
+ * @property {(target: string, question: string, run: Run) => Promise<unknown>} ask
+ * @property {(name: string, topic: string, text: string) => void} warn
+ * @property {(ended?: Run) => Run} runAfterEnd returns a run without effect, for code that has outlived its function
+ */
+
+/** A use of the room that can never work, so that a retry is pointless. */
+export class MisuseError extends Error {}
+
+/** Matches the engines' errors for a write to a frozen object. */
+const FROZEN = /read.?only|not extensible|delete property|deleteProperty/;
+/** Completes the error of a function that exceeds its access. */
+export const PLACES = {
+  read: "a view or an asked method",
+  unsaved: "an unsaved call",
+  work: "a task's work; return a result, and apply it in done",
+};
+
+/**
+ * Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run. A constructor and a
+ * migration have no Run, and get `isDryRun` instead. A second storage would slow down every promise before Node 24.
+ * @type {AsyncLocalStorage<Run | boolean>}
+ */
+const runs = new AsyncLocalStorage();
+/** @type {WeakMap<object, Surroundings>} */
+const adopted = new WeakMap();
+
+function storedRun() {
+  const run = runs.getStore();
+  return typeof run === "object" ? run : undefined;
+}
+
+/** Runs the load of a room, or of its copy in a dry run. @template T @param {boolean} isCopy @param {() => T} load */
+export const whileLoading = (isCopy, load) => runs.run(isCopy, load);
+
+/**
+ * Reports whether the calling code runs in a dry run, in which a rollout tests a copy of a room. The copy's state, posts, events and alarm
+ * are discarded, so use it to skip other effects, such as a write to your own database. It is false outside a room's code.
+ * @returns {boolean}
+ */
+export function isDryRun() {
+  return storedRun()?.surroundings.isCopy ?? runs.getStore() === true;
+}
+
+/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
+export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
+
+/**
+ * Returns the current Run of the room to which an object, event or task belongs. Outside that room's running function, it reports the first such
+ * use as an error, and returns a Run without effect. It throws for the object of a room that is not loaded.
+ * @param {object} member
+ */
+export function runOf(member) {
+  const surroundings = adopted.get(member), run = storedRun();
+  if (!surroundings) throw new Error("this works only in the functions of a room that Trunkline has loaded; a field's first value may use only this.id");
+  if (run?.surroundings !== surroundings) return surroundings.runAfterEnd();
+  return run.hasEnded ? surroundings.runAfterEnd(run) : run;
+}
+
+/** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
+export function currentRun() {
+  const run = storedRun();
+  return run?.hasEnded ? run.surroundings.runAfterEnd(run) : run;
+}
+
+/** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
+export const callerOf = ({ user, name, info }) => ({ user, name, region: info.region, claims: info.data });
+
+/** @param {string} code */
+export function noteRefusal(code) {
+  const run = storedRun();
+  if (run) run.refusedWith = code;
+}
+
+/**
+ * Returns a deep copy of a value, without the writes that other rooms' functions have made to a constant in it.
+ * @param {unknown} value @param {string} name @returns {any}
+ */
+export function isolatedCopy(value, name) {
+  const run = storedRun(), contentOf = run ? run.contentOf.bind(run) : originalOf;
+  return value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name), (_, part) => typeof part === "object" ? contentOf(part) : part));
+}
+
+/** One run of one function of a room. It collects the function's effects, such as the new state, posts and tasks, and applies none of them. */
+export class Run {
+  hasAwaited = false;
+  hasEnded = false;
+  hasTimedOut = false;
+  hasReadCaller = false;
+  /** Whether the function has read the state, the online users or the alarm. */
+  hasReadRoom = false;
+  isDeleting = false;
+  /** The code of the last call of `refuse`. @type {string | undefined} */
+  refusedWith;
+  /** @type {{ target: string, data: string, region?: string }[]} */
+  posts = [];
+  /** @type {Emitted[]} */
+  events = [];
+  /** @type {{ user: string, code: string }[]} */
+  kicks = [];
+  builtins = new BuiltinWatch();
+  #caller;
+  #isTask;
+  #before;
+  #online;
+  #alarmAt;
+  /** @type {Draft | undefined} */
+  #draft;
+
+  /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
+  constructor(surroundings, { state, online, alarmAt, tasks }, { name, caller = {}, access = "write", depth = 0, isTask = false }) {
+    this.name = name;
+    this.depth = depth;
+    this.surroundings = surroundings;
+    this.#caller = caller;
+    this.access = access;
+    this.#isTask = isTask;
+    this.tasks = tasks;
+    this.#online = online;
+    this.#alarmAt = alarmAt;
+    this.#before = state;
+  }
+
+  /** Calls a function with this run as the current one. @template T @param {() => T} action */
+  enter(action) {
+    return runs.run(this, action);
+  }
+
+  get caller() {
+    this.hasReadCaller = true;
+    return this.#caller;
+  }
+
+  /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */
+  get identity() {
+    if (this.#isTask) throw new MisuseError("a task has no user; pass this.user in the task's input");
+    return this.caller;
+  }
+
+  get online() {
+    this.hasReadRoom = true;
+    return this.#online;
+  }
+
+  get alarmAt() {
+    this.hasReadRoom = true;
+    return this.#alarmAt;
+  }
+
+  /** The sessions of the online users. A view cannot use them, because it is not updated when sessions change. */
+  get sessions() {
+    if (this.access !== "unsaved") this.#requireWrite("use this.sessions");
+    const online = new Set(this.online);
+    return this.surroundings.sessions().filter(({ user }) => online.has(user));
+  }
+
+  get state() {
+    this.hasReadRoom = true;
+    return this.access === "write" ? this.#openDraft().state : this.#before;
+  }
+
+  set state(state) {
+    this.#requireWrite("replace the state");
+    this.#openDraft().state = state;
+  }
+
+  /** @param {number | null} time */
+  setAlarm(time) {
+    this.#requireWrite("set the alarm");
+    if (time !== null && typeof time !== "number") throw new TypeError("alarmAt must be Unix milliseconds, such as Date.now() + 30_000, or null");
+    this.#alarmAt = time;
+  }
+
+  /** @param {string} target @param {string} data @param {string} [region] */
+  post(target, data, region) {
+    this.#requireWrite("post");
+    this.posts.push({ target, data, region });
+  }
+
+  /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args @param {string} [region] */
+  postTo(Class, id, method, args, region) {
+    this.post(this.surroundings.nameOf(Class, id), encodeUse(method, args), region);
+  }
+
+  /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
+  ask(Class, id, method, args) {
+    return this.surroundings.ask(this.surroundings.nameOf(Class, id), encodeUse(method, args), this);
+  }
+
+  /** @param {object} event @param {unknown} data @param {string | undefined} user */
+  emit(event, data, user) {
+    if (this.access === "read") this.#requireWrite("send an event");
+    const name = this.surroundings.nameOfMember(event);
+    this.events.push({ message: data === undefined ? [name] : [name, copyJSON(data, name)], user });
+  }
+
+  /** @param {readonly SavedTask[]} tasks */
+  setTasks(tasks) {
+    this.#requireWrite("start or cancel a task");
+    this.tasks = tasks;
+  }
+
+  /** @param {string} user @param {string} code */
+  kick(user, code) {
+    this.#requireWrite("kick a user");
+    if (!this.#online.includes(user)) return;
+    this.#online = Object.freeze(this.#online.filter((other) => other !== user));
+    this.kicks.push({ user, code });
+  }
+
+  delete() {
+    this.#requireWrite("delete the room");
+    this.isDeleting = true;
+  }
+
+  /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
+  warn(topic, text) {
+    this.surroundings.warn(this.name, topic, text);
+  }
+
+  /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
+  finishState() {
+    return this.#draft?.finish((topic, text) => this.warn(topic, text)) ?? this.#before;
+  }
+
+  /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
+  explain(error) {
+    if (!(error instanceof TypeError) || !FROZEN.test(error.message)) return error;
+    if (this.access === "unsaved" || this.access === "work") {
+      return new MisuseError(`${error.message}; cannot change the state in ${PLACES[this.access]}`, { cause: error });
+    }
+    const paths = this.#draft?.findFrozen().join(" or ");
+    return paths ? new TypeError(`${error.message}; ${paths} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
+  }
+
+  /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
+  checkWrites(isQuick) {
+    try {
+      this.#draft?.loans.check(this.hasAwaited);
+    } finally {
+      this.builtins.check(isQuick);
+    }
+  }
+
+  /** Returns an object's content without other rooms' pending writes. @param {object} object */
+  contentOf(object) {
+    return this.#draft && !this.hasEnded ? this.#draft.loans.contentOf(object) : originalOf(object);
+  }
+
+  /** @param {Promise<unknown>} running the function's promise. Its later writes to borrowed objects are undone when it settles */
+  timeOut(running) {
+    this.hasTimedOut = true;
+    const restore = () => this.#draft?.loans.restoreAgain();
+    running.then(restore, restore);
+  }
+
+  end() {
+    this.hasEnded = true;
+    this.#draft?.close();
+  }
+
+  #openDraft() {
+    if (this.#draft) return this.#draft;
+    this.#draft = new Draft(this.#before, this.builtins);
+    if (this.hasEnded) this.#draft.close();
+    return this.#draft;
+  }
+
+  /** @param {string} action */
+  #requireWrite(action) {
+    if (this.access !== "write") throw new MisuseError(`cannot ${action} in ${PLACES[this.access]}`);
+  }
+}

@@ -1,0 +1,133 @@
+// Encodes, decodes and migrates a typed room's content in the store. Every later release must be able to read this format.
+
+import { randomBytes } from "node:crypto";
+import { isRecord } from "../../shared/json.js";
+import { seal } from "../state/draft.js";
+import { IncrementalJSON } from "./incremental-json.js";
+import { RateLimits } from "../calls/rate-limits.js";
+import { Receipts } from "../calls/receipts.js";
+import { Replies } from "../calls/replies.js";
+import { isolatedCopy } from "../host/run.js";
+/** @import { Definition } from "../../shared/types.js" */
+/** @import { Instance, Kind } from "../host/kind.js" */
+/** @import { SavedRateLimits } from "../calls/rate-limits.js" */
+/** @import { SavedReceipts } from "../calls/receipts.js" */
+/** @import { SavedReplies } from "../calls/replies.js" */
+/** @import { SavedTask } from "../task.js" */
+
+/**
+ * A room whose class has `create` is "missing" until that succeeds, and any other room begins as "present". `this.delete()` makes it
+ * "deleted". Only Host changes the phase. Presence removes a missing or deleted room from the store when its last page has left, and Alarm
+ * removes a deleted one whose pages stay away.
+ * @typedef {"missing" | "present" | "deleted"} Phase
+ */
+
+/**
+ * @typedef {object} Saved
+ * @property {number} typedRoom the number of this format
+ * @property {number} version of the kind
+ * @property {string} life a random ID that distinguishes the room from deleted ones of the same name
+ * @property {Phase} phase
+ * @property {object} [state] a missing room has none
+ * @property {string[]} fields the field names of the class's initial state. They distinguish a field that a later release adds from one
+ *   that was deleted
+ * @property {readonly string[]} online
+ * @property {SavedReplies} replies
+ * @property {readonly SavedTask[]} [tasks] since format 2
+ * @property {number | null} [alarmAt] the game's alarm, while tasks share the SDK's alarm with it
+ * @property {SavedReceipts} [serverCalls] since format 2
+ * @property {SavedRateLimits} [rateLimits] in either format. Older releases drop them, as they did on every load
+ */
+
+/** Runs a function of the game under its name. @typedef {<T>(name: string, action: () => T) => T} Attempt */
+
+const ADVICE = {
+  migrate: "add migrate(saved, version)",
+  migrateBack: "deploy the later release, or add migrateBack(saved, version) to this one and deploy it again, which also works after a failed release",
+};
+
+/** A room has format 2 only while it has tasks or receipts, so that an older release can load it otherwise, and drops neither. */
+const PLAIN_FORMAT = 1, FORMAT = 2;
+const START = Buffer.from('{"typedRoom":');
+
+/** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
+export class RoomRecord {
+  #version;
+  #fields;
+  #json;
+
+  /**
+   * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
+   * release, and the room then stays in the store as it is.
+   * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
+   */
+  constructor(kind, { object, firstState, calls }, content, attempt) {
+    const first = attempt("constructor", () => isolatedCopy(firstState, "state")); // rooms must neither share nor freeze a constant
+    this.#version = kind.version;
+    this.#json = kind.isIncremental ? new IncrementalJSON() : undefined;
+    this.#fields = isRecord(first) ? Object.keys(first) : [];
+
+    const life = randomBytes(6).toString("base64url");
+    /** @type {Saved} */
+    const blank = { typedRoom: PLAIN_FORMAT, version: kind.version, life, phase: "missing", fields: this.#fields, online: [], replies: [] };
+    const saved = content ? decode(content, blank) : blank;
+    if (saved.typedRoom > FORMAT) throw new Error("a later version of @trunkline/rooms has saved the room; deploy that version");
+
+    this.life = saved.life;
+    this.isMigrated = saved.version !== kind.version;
+    /** @type {Phase} */
+    this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
+    this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object, attempt), first, saved.fields) : first);
+    /** @type {readonly string[]} */
+    this.online = Object.freeze(saved.online);
+    this.replies = new Replies(saved.replies);
+    this.tasks = saved.tasks ?? [];
+    this.alarmAt = saved.alarmAt ?? null;
+    this.receipts = new Receipts(saved.serverCalls);
+    this.rateLimits = new RateLimits(calls, saved.rateLimits);
+  }
+
+  encode() {
+    const { life, phase, online, tasks, alarmAt } = this, state = phase === "missing" ? undefined : this.state;
+    const serverCalls = this.receipts.save(), typedRoom = tasks.length || serverCalls ? FORMAT : PLAIN_FORMAT;
+    /** @type {Saved} */
+    const saved = {
+      typedRoom, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online),
+      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(),
+    };
+    return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);
+  }
+}
+
+/**
+ * Decodes a room's stored content. Content that plain handlers have saved becomes the state of version 0.
+ * @param {Buffer} content @param {Saved} blank @returns {Saved}
+ */
+function decode(content, blank) {
+  const isTyped = content.subarray(0, START.length).equals(START);
+  return isTyped ? JSON.parse(String(content)) : { ...blank, version: 0, phase: "present", state: content, fields: [] };
+}
+
+/** @param {Saved} saved @param {Kind} kind @param {Definition} object @param {Attempt} attempt @returns {unknown} */
+function migrate({ state, version }, kind, object, attempt) {
+  if (version === kind.version) return state;
+  const versions = `the saved ${kind.name} has version ${version}, and its class has version ${kind.version}`;
+  const name = version < kind.version ? "migrate" : "migrateBack", convert = object[name];
+
+  return attempt(name, () => {
+    if (!convert) throw new Error(`${versions}; ${ADVICE[name]}`);
+    const migrated = convert.call(object, state, version);
+    if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
+    return isolatedCopy(migrated, "state");
+  });
+}
+
+/**
+ * Returns the state with the fields that the class has gained since the room was saved, which get their initial values.
+ * @param {unknown} state @param {object} first @param {string[]} known
+ */
+function withNewFields(state, first, known) {
+  if (!isRecord(state) || !isRecord(first)) return state;
+  const added = Object.entries(first).filter(([field]) => !known.includes(field) && !Object.hasOwn(state, field));
+  return { ...state, ...Object.fromEntries(added) };
+}

@@ -1,0 +1,69 @@
+/** @import { Session } from "@trunkline/backend" */
+/** @import { Change } from "./publisher.js" */
+/** @import { Moment } from "../host/run.js" */
+
+/**
+ * Decides which parts of an optimistic room's changes clients get ahead of the commit: views, events, and a sync that carries no reply.
+ * Its methods return the parts to send now, in order. The backend SDK bounds the lead, by pausing a room whose commit is overdue.
+ */
+export class Lead {
+  /**
+   * The changes that wait for the first commit of this load in which the room exists, or undefined after it. That commit stores the
+   * room's `life`, creation and migration, none of which a client could recover from losing.
+   * @type {Set<Change> | undefined}
+   */
+  #held = new Set();
+  /** The changes whose replies wait for their commit. @type {WeakSet<Change>} */
+  #unanswered = new WeakSet();
+  /** Each session's newest such change, which a later sync must not overtake. @type {WeakMap<Session, Change>} */
+  #lastUnanswered = new WeakMap();
+  #shown;
+
+  /** @param {Moment} loaded */
+  constructor(loaded) {
+    this.#shown = loaded;
+  }
+
+  /** Takes a change whose function has just ended. @param {Change} change @returns {Change[]} */
+  add(change) {
+    if (!this.#held) return [this.#preview(change)];
+    this.#held.add(change);
+    return [];
+  }
+
+  /** Takes a change that is now committed. @param {Change} change @returns {Change[]} */
+  commit(change) {
+    const held = this.#held;
+    if (!held) return [this.#answer(change)];
+
+    held.delete(change);
+    this.#shown = change.moment;
+    if (change.moment.phase === "missing") return [change];
+    this.#held = undefined;
+    return [change, ...[...held].map((later) => this.#preview(later))];
+  }
+
+  /** Discards a change that will not be committed. @param {Change} change */
+  discard(change) {
+    this.#held?.delete(change);
+  }
+
+  /** @param {Change} change @returns {Change} */
+  #preview(change) {
+    const { moment, events, session, replies } = change;
+    this.#shown = moment;
+    if (!session || !replies?.length && !this.#lastUnanswered.has(session)) return change;
+
+    this.#unanswered.add(change);
+    this.#lastUnanswered.set(session, change);
+    return { moment, events };
+  }
+
+  /** Returns what `#preview` left out, with the newest moment so that no view goes back. @param {Change} change @returns {Change} */
+  #answer(change) {
+    const { session, sync, replies } = change, moment = this.#shown;
+    if (!session || !this.#unanswered.has(change)) return { moment };
+    if (this.#lastUnanswered.get(session) === change) this.#lastUnanswered.delete(session);
+    return { moment, session, sync, replies };
+  }
+}

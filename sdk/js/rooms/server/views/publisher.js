@@ -1,0 +1,230 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { WINDOW } from "../../shared/protocol.js";
+import { Lead } from "./optimistic.js";
+import { Views } from "./views.js";
+/** @import { Room, Session } from "@trunkline/backend" */
+/** @import { Down, Reply } from "../../shared/protocol.js" */
+/** @import { Emitted, Moment } from "../host/run.js" */
+/** @import { Viewer } from "./views.js" */
+
+/**
+ * What the room's pages must be told about one step of the room.
+ * @typedef {object} Change
+ * @property {Moment} moment the room after the step
+ * @property {Emitted[]} [events]
+ * @property {string[]} [kicked] the users who still get the events that are addressed to them, although the step has taken them offline
+ * @property {Session} [session] the receiver of `replies` and `sync`
+ * @property {Reply[]} [replies]
+ * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
+ */
+/** Events and replies that reveal nothing uncommitted. @typedef {Pick<Change, "events" | "session" | "replies">} Notice */
+/**
+ * What the Publisher remembers of a page that has sent a sync: its current view, and the answers that it has yet to get.
+ * @typedef {object} Seat
+ * @property {unknown} [view] the view that the page currently has
+ * @property {Moment} [moment] what that view shows
+ * @property {boolean} [viewFailed] whether the page was told that its view throws
+ * @property {Down} owed the answers that the page gets with its next view
+ */
+/**
+ * @typedef {object} Source
+ * @property {(moment: Moment) => Viewer} viewerOf
+ * @property {(showAll: () => void) => void} watch runs one round of views, and reports its exception
+ */
+
+/** The pause before a view that has thrown is tried again. */
+const RETRY_MS = 1000;
+/** Replies beyond this many bytes go into a further message, because a whole window of large results would exceed a message's limit. */
+const MAX_REPLIES = 256 << 10;
+/** This many replies are within MAX_REPLIES, or close enough, whatever their size. */
+const FEW_REPLIES = 8;
+
+/** The default of the backend's option `maxMessage`. */
+const MAX_MESSAGE = 15 << 20;
+
+/** Throws unless one function's events fit into a message for each user. @param {Emitted[]} events @param {number} [maxMessage] */
+export function checkEvents(events, maxMessage = MAX_MESSAGE) {
+  /** By recipient, which is undefined for all users. @type {Map<string | undefined, number>} */
+  const sizes = new Map();
+  for (const { message, user } of events) sizes.set(user, (sizes.get(user) ?? 0) + Buffer.byteLength(JSON.stringify(message)) + 1);
+  const shared = '{"events":[}'.length + (sizes.get(undefined) ?? 0);
+  for (const [user, size] of sizes) {
+    if (shared + (user === undefined ? 0 : size) > maxMessage) throw new RangeError(`the events exceed the backend's maxMessage of ${maxMessage} bytes; send less data`);
+  }
+}
+
+/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
+export class Publisher {
+  #room;
+  #identity;
+  #source;
+  #lead;
+  /** @type {WeakMap<Session, Seat>} */
+  #seats = new WeakMap();
+  /** The changes that the next flush sends. @type {Change[]} */
+  #due = [];
+  /** The newest moment that pages may see. */
+  #shown;
+  /** The notices that wait behind a session's newest uncommitted change. @type {WeakMap<Session, Notice[]>} */
+  #followers = new WeakMap();
+  /** @type {NodeJS.Timeout | undefined} */
+  #retry;
+
+  /**
+   * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+   * @param {Source} source @param {boolean} isOptimistic
+   */
+  constructor(room, loaded, identity, source, isOptimistic) {
+    /** The room as of its last commit. */
+    this.committed = loaded;
+    this.#shown = loaded;
+    this.#room = room;
+    this.#identity = identity;
+    this.#source = source;
+    this.#lead = isOptimistic ? new Lead(loaded) : undefined;
+  }
+
+  /**
+   * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
+   * @param {Change} change
+   */
+  add(change) {
+    const { session } = change, followers = /** @type {Notice[]} */ ([]);
+    if (session) this.#followers.set(session, followers);
+    if (this.#lead) this.#sendEarly(this.#lead.add(change));
+    void this.#room.committed().then((isStored) => {
+      if (!isStored) return this.#lead?.discard(change); // the room has left, and its pages will ask the next backend
+      if (!this.#due.length) queueMicrotask(() => this.flush()); // after the other changes of the same commit
+      this.#makeDue(this.#lead ? this.#lead.commit(change) : [change]);
+      this.#makeDue(followers);
+      if (session && this.#followers.get(session) === followers) this.#followers.delete(session);
+      this.committed = change.moment;
+    });
+  }
+
+  /** Computes a session's view again, because it may have resumed with another token. @param {Session} session */
+  refresh(session) {
+    const seat = this.#seats.get(session);
+    if (!seat?.moment) return;
+    seat.moment = undefined;
+    this.#sendEarly([{}]);
+  }
+
+  /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
+  notify(notice) {
+    const { events, session, replies } = notice, followers = session && this.#followers.get(session);
+    if (!followers) return this.#sendEarly([notice]);
+    if (!this.#lead) return void followers.push(notice);
+    this.#sendEarly([{ events }]); // the earlier calls' events have left too
+    followers.push({ session, replies });
+  }
+
+  /** Flushes in the next turn of the event loop, so that a burst of calls shares one round of views. @param {(Change | Notice)[]} changes */
+  #sendEarly(changes) {
+    if (changes.length && !this.#due.length) void nextTurn().then(() => this.flush());
+    this.#makeDue(changes);
+  }
+
+  /** @param {(Change | Notice)[]} changes */
+  #makeDue(changes) {
+    for (const change of changes) {
+      if ("moment" in change) this.#shown = change.moment;
+      this.#due.push("moment" in change ? change : { ...change, moment: this.#shown });
+    }
+  }
+
+  /** Sends each page its replies, its events and its view's update for all changes that are due. */
+  flush() {
+    const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
+    if (!moment) return;
+    for (const change of changes) this.#owe(change);
+    this.#source.watch(() => this.#show(moment, changes.filter(({ events }) => events?.length)));
+  }
+
+  /** @param {Change} change */
+  #owe({ session, sync, replies = [] }) {
+    if (!session) return;
+    if (sync !== undefined) return void this.#seats.set(session, { owed: { sync, ...this.#identity, replies } });
+    const owed = this.#seats.get(session)?.owed; // a page without a seat gets its replies with its sync
+    if (!owed) return;
+    owed.replies ??= [];
+    owed.replies.push(...replies);
+  }
+
+  /** Updates every page that it can, and then throws the first exception. @param {Moment} moment @param {Change[]} withEvents */
+  #show(moment, withEvents) {
+    const views = new Views(this.#source.viewerOf(moment)), online = new Set(moment.online);
+    const isDeleted = this.committed.phase === "deleted";
+    clearTimeout(this.#retry);
+    const errors = [];
+
+    for (const session of this.#room.sessions) {
+      const seat = this.#seats.get(session), events = eventsFor(session.user, withEvents);
+      try {
+        if (!seat) send(session, events);
+        else showSeat(session, seat, moment, isDeleted ? { ...events, deleted: true } : events, online.has(session.user) ? views : undefined);
+      } catch (error) {
+        errors.push(error);
+        if (seat) holdSeat(session, seat);
+      }
+    }
+
+    if (!errors.length) return;
+    this.#retry = setTimeout(() => this.#room.signal.aborted || this.#source.watch(() => this.#show(moment, [])), RETRY_MS).unref();
+    throw errors[0];
+  }
+}
+
+/**
+ * Tells a page that its view failed, and keeps its newest replies for the retry. Closing the session would run the user's `leave`, which no
+ * later bug fix could undo.
+ * @param {Session} session @param {Seat} seat
+ */
+function holdSeat(session, seat) {
+  seat.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
+  try {
+    if (!seat.viewFailed) send(session, { viewFailed: true });
+    seat.viewFailed = true;
+  } catch { /* the send buffer is full, so the retry tells the page */ }
+}
+
+/**
+ * Sends a page its pending replies, its view's changes and its events, and stores the new view in its seat. A throw loses nothing.
+ * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} news the events, and `deleted`
+ * @param {Views | undefined} views undefined for a user who has not joined
+ */
+function showSeat(session, seat, moment, news, views) {
+  const next = views && !isSame(moment, seat.moment) ? views.next(session, seat.view) : undefined;
+  const { replies = [] } = seat.owed, later = replies.slice(countFitting(replies));
+  const first = later.length ? { replies: replies.slice(0, -later.length), deleted: undefined } : undefined;
+  send(session, { ...seat.owed, ...next?.update, ...news, ...seat.viewFailed && { viewFailed: false }, ...first });
+  seat.owed = first ? { replies: later } : {};
+  seat.viewFailed = false;
+  if (next) Object.assign(seat, { view: next.view, moment });
+  if (first) showSeat(session, seat, moment, { deleted: news.deleted }, undefined);
+}
+
+/** @param {Reply[]} replies */
+function countFitting(replies) {
+  if (replies.length <= FEW_REPLIES) return replies.length;
+  let size = 0;
+  const excess = replies.findIndex((reply) => (size += Buffer.byteLength(JSON.stringify(reply))) > MAX_REPLIES);
+  return excess < 0 ? replies.length : excess;
+}
+
+/** @param {Session} session @param {Down} message */
+function send(session, message) {
+  if (Object.keys(message).length) session.send(JSON.stringify(message));
+}
+
+/** @param {Moment} a @param {Moment | undefined} b */
+const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alarmAt === b.alarmAt;
+
+/** @param {string} user @param {Change[]} changes @returns {Down} */
+function eventsFor(user, changes) {
+  const events = changes.flatMap(({ moment, events = [], kicked }) => {
+    const isOnline = moment.online.includes(user), getsOwn = isOnline || kicked?.includes(user);
+    return events.filter((event) => event.user === undefined ? isOnline : event.user === user && getsOwn).map(({ message }) => message);
+  });
+  return events.length ? { events } : {};
+}

@@ -1,0 +1,51 @@
+import { Call } from "../call.js";
+import { Room } from "../room.js";
+import type { Definition, RoomClass } from "../../shared/types.js";
+import type { Surroundings } from "./run.js";
+import type { CheckedDefinition } from "../task.js";
+/** One typed kind of room. It checks its class when the backend starts, holds the version and tick interval, and creates rooms' objects. */
+export declare class Kind {
+    #private;
+    name: string;
+    version: number;
+    /** The tick interval in milliseconds, or 0 for a kind without ticks. */
+    tickEvery: number;
+    /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
+    isOptimistic: boolean;
+    isIncremental: boolean;
+    hasPostFailed: boolean;
+    /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
+    needsCreate: boolean;
+    /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
+    constructor(name: string, Class: RoomClass, all: Map<RoomClass, string>);
+    /**
+     * Returns the name of the room with this class and ID. It throws if the class is no kind of the game.
+     * @param {RoomClass} Class @param {string} id
+     */
+    nameOfRoom(Class: RoomClass, id: string): string;
+    /** @param {string} id @param {Surroundings} surroundings */
+    instantiate(id: string, surroundings: Surroundings): Instance;
+}
+/**
+ * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls,
+ * events and tasks, and finds the methods that other rooms and servers may call.
+ */
+export declare class Instance {
+    object: Room & Definition;
+    firstState: object;
+    /** @type {Map<unknown, Call<unknown, unknown>>} */
+    calls: Map<unknown, Call<unknown, unknown>>;
+    /** @type {Map<string, CheckedDefinition>} */
+    tasks: Map<string, CheckedDefinition>;
+    /** The field name of each event and task. @type {Map<object, string>} */
+    memberNames: Map<object, string>;
+    /** @param {Room & Definition} object @param {Surroundings} surroundings */
+    constructor(object: Room & Definition, surroundings: Surroundings);
+    /**
+     * Returns the named method, bound to the room's object, for other rooms and servers. It throws for a hook, a member of Room or a missing method.
+     * @param {unknown} name @returns {(...args: unknown[]) => unknown}
+     */
+    method(name: unknown): (...args: unknown[]) => unknown;
+    /** Lists the names that `method` accepts, without running any getter. */
+    methodNames(): string[];
+}

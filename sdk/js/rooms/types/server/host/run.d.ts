@@ -1,0 +1,196 @@
+import { BuiltinWatch } from "../state/prototype-pollution.js";
+import type { Session } from "@trunkline/backend";
+import type { EventMessage } from "../../shared/protocol.js";
+import type { RoomClass } from "../../shared/types.js";
+import type { Phase } from "../storage/record.js";
+import type { SavedTask } from "../task.js";
+export type Moment = {
+    state: object;
+    online: readonly string[];
+    alarmAt: number | null;
+    tasks: readonly SavedTask[];
+    phase: Phase;
+};
+export type Caller = {
+    user?: string;
+    name?: string;
+    region?: string;
+    claims?: unknown;
+    from?: string;
+};
+export type Access = keyof typeof PLACES | "write";
+export type Invocation = {
+    /**
+     * the function's name
+     */
+    name: string;
+    caller?: Caller;
+    access?: Access;
+    /**
+     * whether the function is one of a task's handlers
+     */
+    isTask?: boolean;
+    /**
+     * the length of the chain of asks that led to the function
+     */
+    depth?: number;
+};
+export type Emitted = {
+    message: EventMessage;
+    user?: string;
+};
+export type Surroundings = {
+    /**
+     * whether the room is a copy in a dry run
+     */
+    isCopy: boolean;
+    nameOf: (Class: RoomClass, id: string) => string;
+    nameOfMember: (member: object) => string;
+    sessions: () => Session[];
+    ask: (target: string, question: string, run: Run) => Promise<unknown>;
+    warn: (name: string, topic: string, text: string) => void;
+    /**
+     * returns a run without effect, for code that has outlived its function
+     */
+    runAfterEnd: (ended?: Run) => Run;
+};
+/** @import { Session } from "@trunkline/backend" */
+/** @import { EventMessage } from "../../shared/protocol.js" */
+/** @import { RoomClass } from "../../shared/types.js" */
+/** @import { Phase } from "../storage/record.js" */
+/** @import { SavedTask } from "../task.js" */
+/**
+ * An immutable snapshot of a room between two functions.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Moment
+ */
+/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
+/** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
+/**
+ * @typedef {object} Invocation
+ * @property {string} name the function's name
+ * @property {Caller} [caller]
+ * @property {Access} [access]
+ * @property {boolean} [isTask] whether the function is one of a task's handlers
+ * @property {number} [depth] the length of the chain of asks that led to the function
+ */
+/** @typedef {{ message: EventMessage, user?: string }} Emitted */
+/**
+ * What a function can reach besides the room's Moment: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
+ * @typedef {object} Surroundings
+ * @property {boolean} isCopy whether the room is a copy in a dry run
+ * @property {(Class: RoomClass, id: string) => string} nameOf
+ * @property {(member: object) => string} nameOfMember
+ * @property {() => Session[]} sessions
+ * @property {(target: string, question: string, run: Run) => Promise<unknown>} ask
+ * @property {(name: string, topic: string, text: string) => void} warn
+ * @property {(ended?: Run) => Run} runAfterEnd returns a run without effect, for code that has outlived its function
+ */
+/** A use of the room that can never work, so that a retry is pointless. */
+export declare class MisuseError extends Error {
+}
+/** Completes the error of a function that exceeds its access. */
+export declare const PLACES: {
+    read: string;
+    unsaved: string;
+    work: string;
+};
+/** Runs the load of a room, or of its copy in a dry run. @template T @param {boolean} isCopy @param {() => T} load */
+export declare const whileLoading: <T>(isCopy: boolean, load: () => T) => T;
+/**
+ * Reports whether the calling code runs in a dry run, in which a rollout tests a copy of a room. The copy's state, posts, events and alarm
+ * are discarded, so use it to skip other effects, such as a write to your own database. It is false outside a room's code.
+ * @returns {boolean}
+ */
+export declare function isDryRun(): boolean;
+/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
+export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
+/**
+ * Returns the current Run of the room to which an object, event or task belongs. Outside that room's running function, it reports the first such
+ * use as an error, and returns a Run without effect. It throws for the object of a room that is not loaded.
+ * @param {object} member
+ */
+export declare function runOf(member: object): Run;
+/** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
+export declare function currentRun(): Run | undefined;
+/** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
+export declare const callerOf: ({ user, name, info }: Pick<Session, "user" | "name" | "info">) => Caller;
+/** @param {string} code */
+export declare function noteRefusal(code: string): void;
+/**
+ * Returns a deep copy of a value, without the writes that other rooms' functions have made to a constant in it.
+ * @param {unknown} value @param {string} name @returns {any}
+ */
+export declare function isolatedCopy(value: unknown, name: string): any;
+/** One run of one function of a room. It collects the function's effects, such as the new state, posts and tasks, and applies none of them. */
+export declare class Run {
+    #private;
+    name: string;
+    depth: number;
+    surroundings: Surroundings;
+    access: Access;
+    tasks: readonly SavedTask[];
+    hasAwaited: boolean;
+    hasEnded: boolean;
+    hasTimedOut: boolean;
+    hasReadCaller: boolean;
+    /** Whether the function has read the state, the online users or the alarm. */
+    hasReadRoom: boolean;
+    isDeleting: boolean;
+    /** The code of the last call of `refuse`. @type {string | undefined} */
+    refusedWith: string | undefined;
+    /** @type {{ target: string, data: string, region?: string }[]} */
+    posts: {
+        target: string;
+        data: string;
+        region?: string;
+    }[];
+    /** @type {Emitted[]} */
+    events: Emitted[];
+    /** @type {{ user: string, code: string }[]} */
+    kicks: {
+        user: string;
+        code: string;
+    }[];
+    builtins: BuiltinWatch;
+    /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
+    constructor(surroundings: Surroundings, { state, online, alarmAt, tasks }: Moment, { name, caller, access, depth, isTask }: Invocation);
+    /** Calls a function with this run as the current one. @template T @param {() => T} action */
+    enter<T>(action: () => T): T;
+    get caller(): Caller;
+    /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */
+    get identity(): Caller;
+    get online(): readonly string[];
+    get alarmAt(): number | null;
+    /** The sessions of the online users. A view cannot use them, because it is not updated when sessions change. */
+    get sessions(): Session<any>[];
+    get state(): object;
+    set state(state: object);
+    /** @param {number | null} time */
+    setAlarm(time: number | null): void;
+    /** @param {string} target @param {string} data @param {string} [region] */
+    post(target: string, data: string, region?: string): void;
+    /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args @param {string} [region] */
+    postTo(Class: RoomClass, id: string, method: string, args: unknown[], region?: string): void;
+    /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
+    ask(Class: RoomClass, id: string, method: string, args: unknown[]): Promise<unknown>;
+    /** @param {object} event @param {unknown} data @param {string | undefined} user */
+    emit(event: object, data: unknown, user: string | undefined): void;
+    /** @param {readonly SavedTask[]} tasks */
+    setTasks(tasks: readonly SavedTask[]): void;
+    /** @param {string} user @param {string} code */
+    kick(user: string, code: string): void;
+    delete(): void;
+    /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
+    warn(topic: string, text: string): void;
+    /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
+    finishState(): object;
+    /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
+    explain(error: unknown): unknown;
+    /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
+    checkWrites(isQuick: boolean): void;
+    /** Returns an object's content without other rooms' pending writes. @param {object} object */
+    contentOf(object: object): object;
+    /** @param {Promise<unknown>} running the function's promise. Its later writes to borrowed objects are undone when it settles */
+    timeOut(running: Promise<unknown>): void;
+    end(): void;
+}

@@ -1,0 +1,75 @@
+import { RateLimits } from "../calls/rate-limits.js";
+import { Receipts } from "../calls/receipts.js";
+import { Replies } from "../calls/replies.js";
+import type { Instance, Kind } from "../host/kind.js";
+import type { SavedRateLimits } from "../calls/rate-limits.js";
+import type { SavedReceipts } from "../calls/receipts.js";
+import type { SavedReplies } from "../calls/replies.js";
+import type { SavedTask } from "../task.js";
+export type Phase = "missing" | "present" | "deleted";
+export type Saved = {
+    /**
+     * the number of this format
+     */
+    typedRoom: number;
+    /**
+     * of the kind
+     */
+    version: number;
+    /**
+     * a random ID that distinguishes the room from deleted ones of the same name
+     */
+    life: string;
+    phase: Phase;
+    /**
+     * a missing room has none
+     */
+    state?: object;
+    /**
+     * the field names of the class's initial state. They distinguish a field that a later release adds from one
+     * that was deleted
+     */
+    fields: string[];
+    online: readonly string[];
+    replies: SavedReplies;
+    /**
+     * since format 2
+     */
+    tasks?: readonly SavedTask[];
+    /**
+     * the game's alarm, while tasks share the SDK's alarm with it
+     */
+    alarmAt?: number | null;
+    /**
+     * since format 2
+     */
+    serverCalls?: SavedReceipts;
+    /**
+     * in either format. Older releases drop them, as they did on every load
+     */
+    rateLimits?: SavedRateLimits;
+};
+export type Attempt = <T>(name: string, action: () => T) => T;
+/** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
+export declare class RoomRecord {
+    #private;
+    life: string;
+    isMigrated: boolean;
+    /** @type {Phase} */
+    phase: Phase;
+    state: object;
+    /** @type {readonly string[]} */
+    online: readonly string[];
+    replies: Replies;
+    tasks: readonly SavedTask[];
+    alarmAt: number | null;
+    receipts: Receipts;
+    rateLimits: RateLimits;
+    /**
+     * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
+     * release, and the room then stays in the store as it is.
+     * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
+     */
+    constructor(kind: Kind, { object, firstState, calls }: Instance, content: Buffer | undefined, attempt: Attempt);
+    encode(): string | import("@trunkline/backend").Rope;
+}

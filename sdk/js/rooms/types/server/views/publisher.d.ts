@@ -1,0 +1,74 @@
+import type { Room, Session } from "@trunkline/backend";
+import type { Down, Reply } from "../../shared/protocol.js";
+import type { Emitted, Moment } from "../host/run.js";
+import type { Viewer } from "./views.js";
+export type Change = {
+    /**
+     * the room after the step
+     */
+    moment: Moment;
+    events?: Emitted[];
+    /**
+     * the users who still get the events that are addressed to them, although the step has taken them offline
+     */
+    kicked?: string[];
+    /**
+     * the receiver of `replies` and `sync`
+     */
+    session?: Session;
+    replies?: Reply[];
+    /**
+     * the number of the session's sync, whose `replies` are all that the room has for the page
+     */
+    sync?: number;
+};
+export type Notice = Pick<Change, "events" | "session" | "replies">;
+export type Seat = {
+    /**
+     * the view that the page currently has
+     */
+    view?: unknown;
+    /**
+     * what that view shows
+     */
+    moment?: Moment;
+    /**
+     * whether the page was told that its view throws
+     */
+    viewFailed?: boolean;
+    /**
+     * the answers that the page gets with its next view
+     */
+    owed: Down;
+};
+export type Source = {
+    viewerOf: (moment: Moment) => Viewer;
+    /**
+     * runs one round of views, and reports its exception
+     */
+    watch: (showAll: () => void) => void;
+};
+/** Throws unless one function's events fit into a message for each user. @param {Emitted[]} events @param {number} [maxMessage] */
+export declare function checkEvents(events: Emitted[], maxMessage?: number): void;
+/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
+export declare class Publisher {
+    #private;
+    /** The room as of its last commit. */
+    committed: Moment;
+    /**
+     * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+     * @param {Source} source @param {boolean} isOptimistic
+     */
+    constructor(room: Room, loaded: Moment, identity: Pick<Down, "version" | "life">, source: Source, isOptimistic: boolean);
+    /**
+     * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
+     * @param {Change} change
+     */
+    add(change: Change): void;
+    /** Computes a session's view again, because it may have resumed with another token. @param {Session} session */
+    refresh(session: Session): void;
+    /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
+    notify(notice: Notice): void;
+    /** Sends each page its replies, its events and its view's update for all changes that are due. */
+    flush(): void;
+}
