@@ -40,7 +40,7 @@ export class Link {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #idleTimer;
   /** Distinguishes the room from deleted ones of the same name. It is undefined until the room has answered. @type {string | undefined} */
-  #life;
+  #incarnation;
   /** The number of the sync whose answer the page waits for, or 0. Patches and replies are ignored until that answer arrives. */
   #awaitedSync = 0;
   #isConnected = false;
@@ -115,7 +115,7 @@ export class Link {
     const isValid = sync === this.#awaitedSync; // either the awaited answer, or an ordinary message while none is awaited
     if (isValid && sync) {
       this.#awaitedSync = 0;
-      this.#life = life;
+      this.#incarnation = life;
       this.#expected.version ??= version;
       this.#isOutdated = version !== this.#expected.version;
     }
@@ -238,7 +238,7 @@ export class Link {
       this.#calls = this.#calls.filter(({ n }) => n);
     }
 
-    if (!this.#life) return;
+    if (!this.#incarnation) return;
     for (const open of this.#calls.slice(0, WINDOW)) {
       if (this.snapshot.state === undefined && open.call !== "create") return;
       open.n ||= this.#sendNumbered(open.json);
@@ -265,7 +265,7 @@ export class Link {
 
   /** @param {Pick<Up, "n" | "settled" | "acked">} fields */
   #envelope(fields) {
-    return JSON.stringify({ page: this.#page, life: this.#life, ...fields });
+    return JSON.stringify({ page: this.#page, life: this.#incarnation, ...fields });
   }
 
   /** @param {Partial<Snapshot>} changes */

@@ -84,7 +84,7 @@ export class Task {
    */
   start(input, options = {}) {
     checkOptions("start", options, ["delay", "key"]);
-    const run = runOf(this), name = run.surroundings.nameOfMember(this), id = randomUUID(), { delay = 0, key } = options;
+    const run = runOf(this), name = run.context.nameOfMember(this), id = randomUUID(), { delay = 0, key } = options;
     if (typeof delay !== "number" || !(delay <= MAX_DELAY_MS)) throw new RangeError(`invalid delay ${delay}: pass milliseconds from now, up to ten years`);
     if (key !== undefined && (typeof key !== "string" || key.length > MAX_KEY)) throw new TypeError(`invalid key: pass a string of up to ${MAX_KEY} characters`);
 
@@ -102,7 +102,7 @@ export class Task {
    */
   cancel(key) {
     if (!arguments.length) throw new TypeError("missing key: pass cancel the key that start has returned");
-    const run = runOf(this), before = run.tasks, others = without(before, run.surroundings.nameOfMember(this), key);
+    const run = runOf(this), before = run.tasks, others = without(before, run.context.nameOfMember(this), key);
     run.setTasks(others.length < before.length ? others : before);
     return others.length < before.length;
   }

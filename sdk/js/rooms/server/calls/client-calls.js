@@ -5,7 +5,7 @@ import { Refusal } from "../../shared/errors.js";
 import { checkJSON } from "../../shared/json.js";
 import { MAX_CALL, REFUSED } from "../../shared/protocol.js";
 import { mayNameBuiltin } from "../state/prototype-pollution.js";
-import { isFirstLife, resumeFirstLife } from "./first-incarnation.js";
+import { isFirstIncarnation, resumeFirstIncarnation } from "./first-incarnation.js";
 import { Replies } from "./replies.js";
 import { FunctionError } from "../host/reporter.js";
 import { callerOf, currentRun } from "../host/run.js";
@@ -48,11 +48,11 @@ function read(data) {
  * @param {Host} host @param {Session} session @param {Buffer} data
  */
 export function receiveMessage(host, session, data) {
-  const { record } = host, { message, hasSafeInput } = read(data), { life = record.life } = message;
+  const { record } = host, { message, hasSafeInput } = read(data), { life = record.incarnation } = message;
   last = undefined;
-  if (life === record.life) return handleMessage(host, session, message, hasSafeInput);
-  if (!isFirstLife(life) || !isFirstLife(record.life)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
-  return handleResent(host, session, resumeFirstLife(session, message, data.length));
+  if (life === record.incarnation) return handleMessage(host, session, message, hasSafeInput);
+  if (!isFirstIncarnation(life) || !isFirstIncarnation(record.incarnation)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
+  return handleResent(host, session, resumeFirstIncarnation(session, message, data.length));
 }
 
 /** @param {Host} host @param {Session} session @param {Up[]} messages */

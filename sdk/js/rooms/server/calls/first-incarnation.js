@@ -6,7 +6,7 @@ import { MAX_CALL } from "../../shared/protocol.js";
 /** @import { Up } from "../../shared/protocol.js" */
 /** @import { Host } from "../host/host.js" */
 
-/** Marks a `life` that began in memory, under a name that had never had content. A deleted room's successor never has it. */
+/** Marks an incarnation that began in memory, under a name that had never had content. A deleted room's successor never has it. */
 const PREFIX = "new.";
 /** The bytes held for one session. Further calls are dropped, and their outcome is "unknown". */
 const MAX_HELD = 2 * MAX_CALL;
@@ -14,8 +14,8 @@ const MAX_HELD = 2 * MAX_CALL;
 /** @type {WeakMap<Session, { calls: Up[], size: number, hasSynced: boolean }>} */
 const resent = new WeakMap();
 
-/** @param {unknown} life */
-export const isFirstLife = (life) => typeof life === "string" && life.startsWith(PREFIX);
+/** @param {unknown} id */
+export const isFirstIncarnation = (id) => typeof id === "string" && id.startsWith(PREFIX);
 
 /**
  * Keeps a room out of the store until it is created and used, and reports whether it may succeed a deleted one. Call it during the load.
@@ -25,7 +25,7 @@ export function storeOnceCreated(host) {
   const { room, record } = host;
   if (room.saved) return false;
   const isFirst = room.storeWhen(() => record.phase !== "missing" && host.isUsed);
-  if (isFirst && record.phase === "missing") record.life = PREFIX + record.life;
+  if (isFirst && record.phase === "missing") record.incarnation = PREFIX + record.incarnation;
   return !isFirst;
 }
 
@@ -34,7 +34,7 @@ export function storeOnceCreated(host) {
  * until the session's sync.
  * @param {Session} session @param {Up} message @param {number} size
  */
-export function resumeFirstLife(session, message, size) {
+export function resumeFirstIncarnation(session, message, size) {
   const held = resent.get(session) ?? { calls: [], size: 0, hasSynced: false };
   resent.set(session, held);
 

@@ -7,7 +7,7 @@ import { inspect, isInspection } from "./inspector.js";
 import { decodeUse } from "./posts.js";
 /** @import { Outcome } from "../../shared/protocol.js" */
 /** @import { Host } from "./host.js" */
-/** @import { Moment, Run } from "./run.js" */
+/** @import { Snapshot, Run } from "./run.js" */
 
 /** The HTTP status with which a room refuses an `ask`. It is an error, so that the request does not put a missing room into the store. */
 const STATUS_OF_REFUSAL = 422;
@@ -31,13 +31,13 @@ export async function askRoom(host, target, question, run) {
   return value;
 }
 
-/** @param {Host} host @param {Request} request from a server @param {Moment} [moment] the current one by default */
-export async function answer(host, request, moment) {
+/** @param {Host} host @param {Request} request from a server @param {Snapshot} [snapshot] the current one by default */
+export async function answer(host, request, snapshot) {
   const use = request.method === "GET" && decodeUse(new URL(request.url).searchParams.get("ask") ?? "");
   if (!use) return new Response('ask a typed room with GET and ?ask=["method", argument, ...]', { status: 400 });
 
   const action = () => host.instance.method(use.method)(...use.args);
-  const outcome = await host.runIfPresent({ name: use.method, action, returns: true, access: "read", moment, depth: depthOf(request) + 1 });
+  const outcome = await host.runIfPresent({ name: use.method, action, returns: true, access: "read", snapshot, depth: depthOf(request) + 1 });
   return Response.json(outcome, { status: outcome.refused ? STATUS_OF_REFUSAL : 200 });
 }
 

@@ -31,7 +31,7 @@ export class DryRun {
 
   /** Runs the views, and optionally a join, and reports their failures. It leaves the copy as it was loaded. @param {boolean} joins */
   async run(joins) {
-    const host = this.#host, { record, instance } = host, { state, online, phase, alarmAt, tasks } = host.moment;
+    const host = this.#host, { record, instance } = host, { state, online, phase, alarmAt, tasks } = host.snapshot;
     if (phase !== "present") return;
 
     for (const user of online.slice(0, MAX_VIEWERS)) {
@@ -84,7 +84,7 @@ export class DryRun {
   /** Returns undefined if the view works. @param {Visitor} visitor @param {object} state */
   #tryView({ caller, online }, state) {
     try {
-      this.#host.tryView({ ...this.#host.moment, state, online }, caller);
+      this.#host.tryView({ ...this.#host.snapshot, state, online }, caller);
     } catch (error) {
       return { error };
     }

@@ -18,7 +18,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
 /** @import { Instance, Kind } from "./kind.js" */
 /** @import { Change } from "../views/publisher.js" */
 /** @import { Reporter } from "./reporter.js" */
-/** @import { Caller, Invocation, Moment, Surroundings } from "./run.js" */
+/** @import { Caller, Invocation, Snapshot, RoomContext } from "./run.js" */
 
 /**
  * @typedef {object} Action
@@ -27,7 +27,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {boolean} [returns] whether the caller gets the result
  * @property {boolean} [hasSafeInput] whether the input is known to name no built-in, which allows a cheaper check
  * @property {boolean} [lacksCaller] whether nobody could receive a refusal. One that is thrown, as by `ask`, then counts as an exception
- * @property {Moment} [moment] what a read-only function sees instead of the current room
+ * @property {Snapshot} [snapshot] what a read-only function sees instead of the current room
  */
 /** A function to run. `create` has rules of its own. @typedef {Invocation & Action} Step */
 /** @typedef {{ rejoinWait: number, functionTimeout?: number, maxMessage?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
@@ -63,8 +63,8 @@ export class Host {
     this.isUsed = Boolean(room.saved);
     this.isCopy = isCopy(room);
     this.#timeout = functionTimeout;
-    /** @type {Surroundings} */
-    this.surroundings = {
+    /** @type {RoomContext} */
+    this.context = {
       isCopy: this.isCopy,
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
@@ -82,7 +82,7 @@ export class Host {
     };
 
     /** @type {Instance} */
-    this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.surroundings));
+    this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.context));
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
     this.rateLimits = this.record.rateLimits;
     /** When the room was loaded, if it may have replaced a deleted room then. */
@@ -93,14 +93,14 @@ export class Host {
     this.presence = new Presence(this, settings.rejoinWait);
     /** @type {TaskRunner} */
     this.tasks = new TaskRunner(this);
-    this.publisher = new Publisher(room, this.moment, { version: kind.version, life: this.record.life }, {
-      viewerOf: (moment) => (session, before) => this.#viewOf(moment, callerOf(session), before),
+    this.publisher = new Publisher(room, this.snapshot, { version: kind.version, life: this.record.incarnation }, {
+      viewerOf: (snapshot) => (session, before) => this.#viewOf(snapshot, callerOf(session), before),
       watch: (showAll) => this.#watchViews(showAll),
     }, kind.isOptimistic);
   }
 
-  /** @returns {Moment} */
-  get moment() {
+  /** @returns {Snapshot} */
+  get snapshot() {
     const { state, online, tasks, phase } = this.record;
     return { state, online, tasks, phase, alarmAt: this.alarm.time };
   }
@@ -126,16 +126,16 @@ export class Host {
    * @returns {Promise<Outcome>}
    */
   runIfPresent(step) {
-    const { phase } = step.moment ?? this.record, creates = step.name === "create" && step.access !== "read";
+    const { phase } = step.snapshot ?? this.record, creates = step.name === "create" && step.access !== "read";
     if (phase === "deleted") return Promise.resolve({ refused: "deleted" });
     if (phase === "missing" && !creates) return Promise.resolve({ refused: "not-found" });
     if (phase === "present" && creates && this.kind.needsCreate) return Promise.resolve({ refused: "exists" });
     return this.run(step);
   }
 
-  /** Publishes the room's current state to its pages. @param {Omit<Change, "moment">} [extra] */
+  /** Publishes the room's current state to its pages. @param {Omit<Change, "snapshot">} [extra] */
   publish(extra) {
-    this.publisher.add({ moment: this.moment, ...extra });
+    this.publisher.add({ snapshot: this.snapshot, ...extra });
   }
 
   /**
@@ -150,9 +150,9 @@ export class Host {
     void this.room.do(source ? () => this.room.track(source, fail) : fail);
   }
 
-  /** Computes a user's view and discards it. @param {Moment} moment @param {Caller} viewer */
-  tryView(moment, viewer) {
-    this.#attempt("view", () => this.#viewOf(moment, viewer, undefined));
+  /** Computes a user's view and discards it. @param {Snapshot} snapshot @param {Caller} viewer */
+  tryView(snapshot, viewer) {
+    this.#attempt("view", () => this.#viewOf(snapshot, viewer, undefined));
   }
 
   /**
@@ -160,8 +160,8 @@ export class Host {
    * @param {Step} step @returns {Outcome | Promise<Outcome>}
    */
   #execute(step) {
-    const { name, action, moment = this.moment, online = moment.online, access = "write" } = step;
-    const run = new Run(this.surroundings, online === moment.online ? moment : { ...moment, online }, step);
+    const { name, action, snapshot = this.snapshot, online = snapshot.online, access = "write" } = step;
+    const run = new Run(this.context, online === snapshot.online ? snapshot : { ...snapshot, online }, step);
     if (access !== "write") run.builtins.arm(); // its state has no guard
 
     let result;
@@ -236,7 +236,7 @@ export class Host {
    * @param {Run} run
    */
   #apply(run) {
-    const { room, record } = this, before = this.moment, state = run.finishState();
+    const { room, record } = this, before = this.snapshot, state = run.finishState();
     const movesAlarm = run.alarmAt !== before.alarmAt, changesTasks = run.tasks !== before.tasks || run.isDeleting;
     if (movesAlarm && run.alarmAt !== null && !this.instance.object.alarm) throw new Error("alarmAt is set, but the class has no function alarm; add it");
     if (changesTasks) checkInputs(run.tasks);
@@ -258,11 +258,11 @@ export class Host {
     for (const { user, code } of run.kicks) this.presence.kick(user, code);
   }
 
-  /** @param {Moment} moment @param {Caller} viewer @param {unknown} before the viewer's previous view */
-  #viewOf(moment, viewer, before) {
+  /** @param {Snapshot} snapshot @param {Caller} viewer @param {unknown} before the viewer's previous view */
+  #viewOf(snapshot, viewer, before) {
     /** @type {Invocation} */
     const invocation = { name: "view", caller: viewer, access: "read" };
-    const run = new Run(this.surroundings, moment, invocation);
+    const run = new Run(this.context, snapshot, invocation);
     try {
       const view = run.enter(() => checkJSON(this.instance.object.view?.(), "view", before)) ?? null;
       return { view, isPersonal: run.hasReadCaller };
@@ -284,7 +284,7 @@ export class Host {
       this.report(error, error.source.function);
       this.#hasReportedLateUse = true;
     }
-    const run = new Run(this.surroundings, this.moment, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
+    const run = new Run(this.context, this.snapshot, { name: ended?.name ?? "", caller: ended?.hasTimedOut ? ended.caller : {} });
     run.end();
     return run;
   }

@@ -37,7 +37,7 @@ export async function inspect(host, request) {
 
 /** @param {Host} host */
 function describe(host) {
-  const { room, kind, instance, tasks, settings } = host, { online, alarmAt, phase } = host.moment;
+  const { room, kind, instance, tasks, settings } = host, { online, alarmAt, phase } = host.snapshot;
   const state = isTooLarge(host.record.state) ? null : host.record.state;
   return {
     name: room.name, kind: kind.name, version: kind.version, phase, revision: revisionOf(host), state, online, alarmAt, tasks: tasks.list(),
@@ -47,7 +47,7 @@ function describe(host) {
 
 /** A hash needs no field in the store, and survives a reload. @param {Host} host */
 function revisionOf({ record, kind }) {
-  return createHash("sha256").update(JSON.stringify([record.life, kind.version, record.state])).digest("hex").slice(0, 16);
+  return createHash("sha256").update(JSON.stringify([record.incarnation, kind.version, record.state])).digest("hex").slice(0, 16);
 }
 
 /** Returns an error response, or undefined on success. @param {Host} host @param {Record<string, any>} body */

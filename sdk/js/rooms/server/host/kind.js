@@ -5,7 +5,7 @@ import { Room, RoomEvent, construct } from "../room.js";
 import { adopt, runOf } from "./run.js";
 import { Task, definitionOf } from "../task.js";
 /** @import { Definition, RoomClass } from "../../shared/types.js" */
-/** @import { Surroundings } from "./run.js" */
+/** @import { RoomContext } from "./run.js" */
 /** @import { CheckedDefinition } from "../task.js" */
 
 /** The methods of a room's class that only this package calls, and that pages and other rooms cannot reach. */
@@ -51,9 +51,9 @@ export class Kind {
     return nameOf(kind, id);
   }
 
-  /** @param {string} id @param {Surroundings} surroundings */
-  instantiate(id, surroundings) {
-    return new Instance(construct(this.#Class, id), surroundings);
+  /** @param {string} id @param {RoomContext} context */
+  instantiate(id, context) {
+    return new Instance(construct(this.#Class, id), context);
   }
 }
 
@@ -69,8 +69,8 @@ export class Instance {
   /** The field name of each event and task. @type {Map<object, string>} */
   memberNames = new Map();
 
-  /** @param {Room & Definition} object @param {Surroundings} surroundings */
-  constructor(object, surroundings) {
+  /** @param {Room & Definition} object @param {RoomContext} context */
+  constructor(object, context) {
     this.object = object;
     this.firstState = object.state ?? {};
     for (const [name, member] of Object.entries(object)) {
@@ -79,7 +79,7 @@ export class Instance {
       if (definition) this.tasks.set(name, definition);
       if (definition || member instanceof RoomEvent) this.memberNames.set(member, name);
     }
-    for (const member of [object, ...this.memberNames.keys()]) adopt(member, surroundings);
+    for (const member of [object, ...this.memberNames.keys()]) adopt(member, context);
 
     Object.defineProperty(object, "state", {
       get: () => runOf(object).state,

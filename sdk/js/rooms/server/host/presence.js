@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CloseError } from "@trunkline/backend";
 import { JOIN_FAILED, REFUSED, TRY_LATER } from "../../shared/protocol.js";
-import { isFirstLife } from "../calls/first-incarnation.js";
+import { isFirstIncarnation } from "../calls/first-incarnation.js";
 import { callerOf } from "./run.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "./host.js" */
@@ -72,7 +72,7 @@ export class Presence {
     const { record, room } = this.#host;
     this.#waiting.delete(session);
     // Deleting a room that was never stored would leave a tombstone.
-    if (record.phase === "missing" && !room.sessions.length) return isFirstLife(record.life) ? room.release() : room.delete();
+    if (record.phase === "missing" && !room.sessions.length) return isFirstIncarnation(record.incarnation) ? room.release() : room.delete();
     await this.#depart(session.user);
   }
 

@@ -12,7 +12,7 @@ import { originalOf } from "../state/loans.js";
 
 /**
  * An immutable snapshot of a room between two functions.
- * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Moment
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Snapshot
  */
 /** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
 /** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
@@ -27,8 +27,8 @@ import { originalOf } from "../state/loans.js";
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
 
 /**
- * What a function can reach besides the room's Moment: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
- * @typedef {object} Surroundings
+ * What a function can reach besides the room's Snapshot: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
+ * @typedef {object} RoomContext
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
@@ -56,7 +56,7 @@ export const PLACES = {
  * @type {AsyncLocalStorage<Run | boolean>}
  */
 const runs = new AsyncLocalStorage();
-/** @type {WeakMap<object, Surroundings>} */
+/** @type {WeakMap<object, RoomContext>} */
 const adopted = new WeakMap();
 
 function storedRun() {
@@ -73,11 +73,11 @@ export const whileLoading = (isCopy, load) => runs.run(isCopy, load);
  * @returns {boolean}
  */
 export function isDryRun() {
-  return storedRun()?.surroundings.isCopy ?? runs.getStore() === true;
+  return storedRun()?.context.isCopy ?? runs.getStore() === true;
 }
 
-/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
-export const adopt = (member, surroundings) => void adopted.set(member, surroundings);
+/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {RoomContext} context */
+export const adopt = (member, context) => void adopted.set(member, context);
 
 /**
  * Returns the current Run of the room to which an object, event or task belongs. Outside that room's running function, it reports the first such
@@ -85,16 +85,16 @@ export const adopt = (member, surroundings) => void adopted.set(member, surround
  * @param {object} member
  */
 export function runOf(member) {
-  const surroundings = adopted.get(member), run = storedRun();
-  if (!surroundings) throw new Error("this works only in the functions of a room that Trunkline has loaded; a field's first value may use only this.id");
-  if (run?.surroundings !== surroundings) return surroundings.runAfterEnd();
-  return run.hasEnded ? surroundings.runAfterEnd(run) : run;
+  const context = adopted.get(member), run = storedRun();
+  if (!context) throw new Error("this works only in the functions of a room that Trunkline has loaded; a field's first value may use only this.id");
+  if (run?.context !== context) return context.runAfterEnd();
+  return run.hasEnded ? context.runAfterEnd(run) : run;
 }
 
 /** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
 export function currentRun() {
   const run = storedRun();
-  return run?.hasEnded ? run.surroundings.runAfterEnd(run) : run;
+  return run?.hasEnded ? run.context.runAfterEnd(run) : run;
 }
 
 /** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
@@ -141,11 +141,11 @@ export class Run {
   /** @type {Draft | undefined} */
   #draft;
 
-  /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
-  constructor(surroundings, { state, online, alarmAt, tasks }, { name, caller = {}, access = "write", depth = 0, isTask = false }) {
+  /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
+  constructor(context, { state, online, alarmAt, tasks }, { name, caller = {}, access = "write", depth = 0, isTask = false }) {
     this.name = name;
     this.depth = depth;
-    this.surroundings = surroundings;
+    this.context = context;
     this.#caller = caller;
     this.access = access;
     this.#isTask = isTask;
@@ -185,7 +185,7 @@ export class Run {
   get sessions() {
     if (this.access !== "unsaved") this.#requireWrite("use this.sessions");
     const online = new Set(this.online);
-    return this.surroundings.sessions().filter(({ user }) => online.has(user));
+    return this.context.sessions().filter(({ user }) => online.has(user));
   }
 
   get state() {
@@ -213,18 +213,18 @@ export class Run {
 
   /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args @param {string} [region] */
   postTo(Class, id, method, args, region) {
-    this.post(this.surroundings.nameOf(Class, id), encodeUse(method, args), region);
+    this.post(this.context.nameOf(Class, id), encodeUse(method, args), region);
   }
 
   /** @param {RoomClass} Class @param {string} id @param {string} method @param {unknown[]} args */
   ask(Class, id, method, args) {
-    return this.surroundings.ask(this.surroundings.nameOf(Class, id), encodeUse(method, args), this);
+    return this.context.ask(this.context.nameOf(Class, id), encodeUse(method, args), this);
   }
 
   /** @param {object} event @param {unknown} data @param {string | undefined} user */
   emit(event, data, user) {
     if (this.access === "read") this.#requireWrite("send an event");
-    const name = this.surroundings.nameOfMember(event);
+    const name = this.context.nameOfMember(event);
     this.events.push({ message: data === undefined ? [name] : [name, copyJSON(data, name)], user });
   }
 
@@ -249,7 +249,7 @@ export class Run {
 
   /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
   warn(topic, text) {
-    this.surroundings.warn(this.name, topic, text);
+    this.context.warn(this.name, topic, text);
   }
 
   /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */

@@ -26,7 +26,7 @@ import { isolatedCopy } from "../host/run.js";
  * @typedef {object} Saved
  * @property {number} typedRoom the number of this format
  * @property {number} version of the kind
- * @property {string} life a random ID that distinguishes the room from deleted ones of the same name
+ * @property {string} life the room's incarnation: a random ID that distinguishes the room from deleted ones of the same name
  * @property {Phase} phase
  * @property {object} [state] a missing room has none
  * @property {string[]} fields the field names of the class's initial state. They distinguish a field that a later release adds from one
@@ -73,7 +73,7 @@ export class RoomRecord {
     const saved = content ? decode(content, blank) : blank;
     if (saved.typedRoom > FORMAT) throw new Error("a later version of @trunkline/rooms has saved the room; deploy that version");
 
-    this.life = saved.life;
+    this.incarnation = saved.life;
     this.isMigrated = saved.version !== kind.version;
     /** @type {Phase} */
     this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
@@ -88,7 +88,7 @@ export class RoomRecord {
   }
 
   encode() {
-    const { life, phase, online, tasks, alarmAt } = this, state = phase === "missing" ? undefined : this.state;
+    const { incarnation: life, phase, online, tasks, alarmAt } = this, state = phase === "missing" ? undefined : this.state;
     const serverCalls = this.receipts.save(), typedRoom = tasks.length || serverCalls ? FORMAT : PLAIN_FORMAT;
     /** @type {Saved} */
     const saved = {

@@ -5,7 +5,7 @@ import { copyJSON } from "../../shared/json.js";
 import { checkEvents } from "../views/publisher.js";
 import { MisuseError, Run } from "../host/run.js";
 /** @import { Host } from "../host/host.js" */
-/** @import { Moment } from "../host/run.js" */
+/** @import { Snapshot } from "../host/run.js" */
 /** @import { CheckedDefinition, SavedTask } from "../task.js" */
 
 /** `isFinal` means that another attempt would fail in the same way. @typedef {{ value: unknown } | { error: unknown, isFinal: boolean }} WorkEnd */
@@ -18,9 +18,9 @@ class WorkRun extends Run {
   #host;
   #signal;
 
-  /** @param {Host} host @param {Moment} moment @param {string} name @param {AbortSignal} signal */
-  constructor(host, moment, name, signal) {
-    super(host.surroundings, moment, { name, access: "work", isTask: true });
+  /** @param {Host} host @param {Snapshot} snapshot @param {string} name @param {AbortSignal} signal */
+  constructor(host, snapshot, name, signal) {
+    super(host.context, snapshot, { name, access: "work", isTask: true });
     this.#host = host;
     this.#signal = signal;
   }
@@ -37,12 +37,12 @@ class WorkRun extends Run {
 
 /**
  * Resolves when the work ends, and never rejects.
- * @param {Host} host @param {Moment} moment a committed one @param {SavedTask} task @param {AbortSignal} signal
+ * @param {Host} host @param {Snapshot} snapshot a committed one @param {SavedTask} task @param {AbortSignal} signal
  * @param {CheckedDefinition} definition
  * @returns {Promise<WorkEnd>}
  */
-export async function runWork(host, moment, { id, name, input, runs = 1 }, signal, { work }) {
-  const run = new WorkRun(host, moment, name, signal), own = new AbortController();
+export async function runWork(host, snapshot, { id, name, input, runs = 1 }, signal, { work }) {
+  const run = new WorkRun(host, snapshot, name, signal), own = new AbortController();
   signal.addEventListener("abort", () => run.enter(() => own.abort(signal.reason))); // the work's listeners may use the room
   try {
     const start = () => run.enter(() => work?.(copyJSON(input, "input"), { id, attempt: runs, signal: own.signal }));

@@ -184,12 +184,12 @@ export class TaskRunner {
   /** Counts an attempt, and runs it after the commit. @param {SavedTask} before @param {CheckedDefinition} definition */
   async #work(before, definition) {
     const host = this.#host, { id, runs = 0 } = before, attempt = this.#open(before, true);
-    const task = { ...before, runs: runs + 1, blocked: undefined }, { moment } = host;
+    const task = { ...before, runs: runs + 1, blocked: undefined }, { snapshot } = host;
     host.record.tasks = this.#with(task);
     if (!await host.room.committed() || attempt.controller.signal.aborted) return;
     const { signal } = attempt.controller, timer = setTimeout(() => this.#timeOut(task, attempt), definition.timeout).unref();
     signal.addEventListener("abort", () => clearTimeout(timer));
-    const end = await runWork(host, moment, task, signal, definition);
+    const end = await runWork(host, snapshot, task, signal, definition);
     clearTimeout(timer);
     if (!signal.aborted) this.#end(id, attempt, end);
   }

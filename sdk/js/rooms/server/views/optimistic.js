@@ -1,15 +1,15 @@
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Change } from "./publisher.js" */
-/** @import { Moment } from "../host/run.js" */
+/** @import { Snapshot } from "../host/run.js" */
 
 /**
  * Decides which parts of an optimistic room's changes clients get ahead of the commit: views, events, and a sync that carries no reply.
  * Its methods return the parts to send now, in order. The backend SDK bounds the lead, by pausing a room whose commit is overdue.
  */
-export class Lead {
+export class OptimisticUpdates {
   /**
    * The changes that wait for the first commit of this load in which the room exists, or undefined after it. That commit stores the
-   * room's `life`, creation and migration, none of which a client could recover from losing.
+   * room's incarnation, creation and migration, none of which a client could recover from losing.
    * @type {Set<Change> | undefined}
    */
   #held = new Set();
@@ -19,7 +19,7 @@ export class Lead {
   #lastUnanswered = new WeakMap();
   #shown;
 
-  /** @param {Moment} loaded */
+  /** @param {Snapshot} loaded */
   constructor(loaded) {
     this.#shown = loaded;
   }
@@ -37,8 +37,8 @@ export class Lead {
     if (!held) return [this.#answer(change)];
 
     held.delete(change);
-    this.#shown = change.moment;
-    if (change.moment.phase === "missing") return [change];
+    this.#shown = change.snapshot;
+    if (change.snapshot.phase === "missing") return [change];
     this.#held = undefined;
     return [change, ...[...held].map((later) => this.#preview(later))];
   }
@@ -50,20 +50,20 @@ export class Lead {
 
   /** @param {Change} change @returns {Change} */
   #preview(change) {
-    const { moment, events, session, replies } = change;
-    this.#shown = moment;
+    const { snapshot, events, session, replies } = change;
+    this.#shown = snapshot;
     if (!session || !replies?.length && !this.#lastUnanswered.has(session)) return change;
 
     this.#unanswered.add(change);
     this.#lastUnanswered.set(session, change);
-    return { moment, events };
+    return { snapshot, events };
   }
 
-  /** Returns what `#preview` left out, with the newest moment so that no view goes back. @param {Change} change @returns {Change} */
+  /** Returns what `#preview` left out, with the newest snapshot so that no view goes back. @param {Change} change @returns {Change} */
   #answer(change) {
-    const { session, sync, replies } = change, moment = this.#shown;
-    if (!session || !this.#unanswered.has(change)) return { moment };
+    const { session, sync, replies } = change, snapshot = this.#shown;
+    if (!session || !this.#unanswered.has(change)) return { snapshot };
     if (this.#lastUnanswered.get(session) === change) this.#lastUnanswered.delete(session);
-    return { moment, session, sync, replies };
+    return { snapshot, session, sync, replies };
   }
 }

@@ -1,16 +1,16 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { WINDOW } from "../../shared/protocol.js";
-import { Lead } from "./optimistic.js";
+import { OptimisticUpdates } from "./optimistic.js";
 import { Views } from "./views.js";
 /** @import { Room, Session } from "@trunkline/backend" */
 /** @import { Down, Reply } from "../../shared/protocol.js" */
-/** @import { Emitted, Moment } from "../host/run.js" */
+/** @import { Emitted, Snapshot } from "../host/run.js" */
 /** @import { Viewer } from "./views.js" */
 
 /**
  * What the room's pages must be told about one step of the room.
  * @typedef {object} Change
- * @property {Moment} moment the room after the step
+ * @property {Snapshot} snapshot the room after the step
  * @property {Emitted[]} [events]
  * @property {string[]} [kicked] the users who still get the events that are addressed to them, although the step has taken them offline
  * @property {Session} [session] the receiver of `replies` and `sync`
@@ -22,13 +22,13 @@ import { Views } from "./views.js";
  * What the Publisher remembers of a page that has sent a sync: its current view, and the answers that it has yet to get.
  * @typedef {object} Seat
  * @property {unknown} [view] the view that the page currently has
- * @property {Moment} [moment] what that view shows
+ * @property {Snapshot} [snapshot] what that view shows
  * @property {boolean} [viewFailed] whether the page was told that its view throws
  * @property {Down} owed the answers that the page gets with its next view
  */
 /**
  * @typedef {object} Source
- * @property {(moment: Moment) => Viewer} viewerOf
+ * @property {(snapshot: Snapshot) => Viewer} viewerOf
  * @property {(showAll: () => void) => void} watch runs one round of views, and reports its exception
  */
 
@@ -53,17 +53,17 @@ export function checkEvents(events, maxMessage = MAX_MESSAGE) {
   }
 }
 
-/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
+/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, OptimisticUpdates releases some of them earlier. */
 export class Publisher {
   #room;
   #identity;
   #source;
-  #lead;
+  #optimistic;
   /** @type {WeakMap<Session, Seat>} */
   #seats = new WeakMap();
   /** The changes that the next flush sends. @type {Change[]} */
   #due = [];
-  /** The newest moment that pages may see. */
+  /** The newest snapshot that pages may see. */
   #shown;
   /** The notices that wait behind a session's newest uncommitted change. @type {WeakMap<Session, Notice[]>} */
   #followers = new WeakMap();
@@ -71,7 +71,7 @@ export class Publisher {
   #retry;
 
   /**
-   * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+   * @param {Room} room @param {Snapshot} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
    * @param {Source} source @param {boolean} isOptimistic
    */
   constructor(room, loaded, identity, source, isOptimistic) {
@@ -81,7 +81,7 @@ export class Publisher {
     this.#room = room;
     this.#identity = identity;
     this.#source = source;
-    this.#lead = isOptimistic ? new Lead(loaded) : undefined;
+    this.#optimistic = isOptimistic ? new OptimisticUpdates(loaded) : undefined;
   }
 
   /**
@@ -91,22 +91,22 @@ export class Publisher {
   add(change) {
     const { session } = change, followers = /** @type {Notice[]} */ ([]);
     if (session) this.#followers.set(session, followers);
-    if (this.#lead) this.#sendEarly(this.#lead.add(change));
+    if (this.#optimistic) this.#sendEarly(this.#optimistic.add(change));
     void this.#room.committed().then((isStored) => {
-      if (!isStored) return this.#lead?.discard(change); // the room has left, and its pages will ask the next backend
+      if (!isStored) return this.#optimistic?.discard(change); // the room has left, and its pages will ask the next backend
       if (!this.#due.length) queueMicrotask(() => this.flush()); // after the other changes of the same commit
-      this.#makeDue(this.#lead ? this.#lead.commit(change) : [change]);
+      this.#makeDue(this.#optimistic ? this.#optimistic.commit(change) : [change]);
       this.#makeDue(followers);
       if (session && this.#followers.get(session) === followers) this.#followers.delete(session);
-      this.committed = change.moment;
+      this.committed = change.snapshot;
     });
   }
 
   /** Computes a session's view again, because it may have resumed with another token. @param {Session} session */
   refresh(session) {
     const seat = this.#seats.get(session);
-    if (!seat?.moment) return;
-    seat.moment = undefined;
+    if (!seat?.snapshot) return;
+    seat.snapshot = undefined;
     this.#sendEarly([{}]);
   }
 
@@ -114,7 +114,7 @@ export class Publisher {
   notify(notice) {
     const { events, session, replies } = notice, followers = session && this.#followers.get(session);
     if (!followers) return this.#sendEarly([notice]);
-    if (!this.#lead) return void followers.push(notice);
+    if (!this.#optimistic) return void followers.push(notice);
     this.#sendEarly([{ events }]); // the earlier calls' events have left too
     followers.push({ session, replies });
   }
@@ -128,17 +128,17 @@ export class Publisher {
   /** @param {(Change | Notice)[]} changes */
   #makeDue(changes) {
     for (const change of changes) {
-      if ("moment" in change) this.#shown = change.moment;
-      this.#due.push("moment" in change ? change : { ...change, moment: this.#shown });
+      if ("snapshot" in change) this.#shown = change.snapshot;
+      this.#due.push("snapshot" in change ? change : { ...change, snapshot: this.#shown });
     }
   }
 
   /** Sends each page its replies, its events and its view's update for all changes that are due. */
   flush() {
-    const changes = this.#due.splice(0), moment = changes.at(-1)?.moment;
-    if (!moment) return;
+    const changes = this.#due.splice(0), snapshot = changes.at(-1)?.snapshot;
+    if (!snapshot) return;
     for (const change of changes) this.#owe(change);
-    this.#source.watch(() => this.#show(moment, changes.filter(({ events }) => events?.length)));
+    this.#source.watch(() => this.#show(snapshot, changes.filter(({ events }) => events?.length)));
   }
 
   /** @param {Change} change */
@@ -151,9 +151,9 @@ export class Publisher {
     owed.replies.push(...replies);
   }
 
-  /** Updates every page that it can, and then throws the first exception. @param {Moment} moment @param {Change[]} withEvents */
-  #show(moment, withEvents) {
-    const views = new Views(this.#source.viewerOf(moment)), online = new Set(moment.online);
+  /** Updates every page that it can, and then throws the first exception. @param {Snapshot} snapshot @param {Change[]} withEvents */
+  #show(snapshot, withEvents) {
+    const views = new Views(this.#source.viewerOf(snapshot)), online = new Set(snapshot.online);
     const isDeleted = this.committed.phase === "deleted";
     clearTimeout(this.#retry);
     const errors = [];
@@ -162,7 +162,7 @@ export class Publisher {
       const seat = this.#seats.get(session), events = eventsFor(session.user, withEvents);
       try {
         if (!seat) send(session, events);
-        else showSeat(session, seat, moment, isDeleted ? { ...events, deleted: true } : events, online.has(session.user) ? views : undefined);
+        else showSeat(session, seat, snapshot, isDeleted ? { ...events, deleted: true } : events, online.has(session.user) ? views : undefined);
       } catch (error) {
         errors.push(error);
         if (seat) holdSeat(session, seat);
@@ -170,7 +170,7 @@ export class Publisher {
     }
 
     if (!errors.length) return;
-    this.#retry = setTimeout(() => this.#room.signal.aborted || this.#source.watch(() => this.#show(moment, [])), RETRY_MS).unref();
+    this.#retry = setTimeout(() => this.#room.signal.aborted || this.#source.watch(() => this.#show(snapshot, [])), RETRY_MS).unref();
     throw errors[0];
   }
 }
@@ -190,18 +190,18 @@ function holdSeat(session, seat) {
 
 /**
  * Sends a page its pending replies, its view's changes and its events, and stores the new view in its seat. A throw loses nothing.
- * @param {Session} session @param {Seat} seat @param {Moment} moment @param {Down} news the events, and `deleted`
+ * @param {Session} session @param {Seat} seat @param {Snapshot} snapshot @param {Down} news the events, and `deleted`
  * @param {Views | undefined} views undefined for a user who has not joined
  */
-function showSeat(session, seat, moment, news, views) {
-  const next = views && !isSame(moment, seat.moment) ? views.next(session, seat.view) : undefined;
+function showSeat(session, seat, snapshot, news, views) {
+  const next = views && !isSame(snapshot, seat.snapshot) ? views.next(session, seat.view) : undefined;
   const { replies = [] } = seat.owed, later = replies.slice(countFitting(replies));
   const first = later.length ? { replies: replies.slice(0, -later.length), deleted: undefined } : undefined;
   send(session, { ...seat.owed, ...next?.update, ...news, ...seat.viewFailed && { viewFailed: false }, ...first });
   seat.owed = first ? { replies: later } : {};
   seat.viewFailed = false;
-  if (next) Object.assign(seat, { view: next.view, moment });
-  if (first) showSeat(session, seat, moment, { deleted: news.deleted }, undefined);
+  if (next) Object.assign(seat, { view: next.view, snapshot });
+  if (first) showSeat(session, seat, snapshot, { deleted: news.deleted }, undefined);
 }
 
 /** @param {Reply[]} replies */
@@ -217,13 +217,13 @@ function send(session, message) {
   if (Object.keys(message).length) session.send(JSON.stringify(message));
 }
 
-/** @param {Moment} a @param {Moment | undefined} b */
+/** @param {Snapshot} a @param {Snapshot | undefined} b */
 const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alarmAt === b.alarmAt;
 
 /** @param {string} user @param {Change[]} changes @returns {Down} */
 function eventsFor(user, changes) {
-  const events = changes.flatMap(({ moment, events = [], kicked }) => {
-    const isOnline = moment.online.includes(user), getsOwn = isOnline || kicked?.includes(user);
+  const events = changes.flatMap(({ snapshot, events = [], kicked }) => {
+    const isOnline = snapshot.online.includes(user), getsOwn = isOnline || kicked?.includes(user);
     return events.filter((event) => event.user === undefined ? isOnline : event.user === user && getsOwn).map(({ message }) => message);
   });
   return events.length ? { events } : {};

@@ -10,7 +10,7 @@ import { diff } from "../../shared/patch.js";
 /** From this many patches on, a page gets the whole view instead, if that is smaller. */
 const MANY_PATCHES = 100;
 
-/** Computes each page's view of one moment, and the update to it. A view that all users share is computed and compared only once. */
+/** Computes each page's view of one snapshot, and the update to it. A view that all users share is computed and compared only once. */
 export class Views {
   #compute;
   /** @type {unknown} */

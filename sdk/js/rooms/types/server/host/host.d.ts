@@ -8,7 +8,7 @@ import type { Outcome } from "../../shared/protocol.js";
 import type { Instance, Kind } from "./kind.js";
 import type { Change } from "../views/publisher.js";
 import type { Reporter } from "./reporter.js";
-import type { Caller, Invocation, Moment, Surroundings } from "./run.js";
+import type { Caller, Invocation, Snapshot, RoomContext } from "./run.js";
 export type Action = {
     action: () => unknown;
     /**
@@ -30,7 +30,7 @@ export type Action = {
     /**
      * what a read-only function sees instead of the current room
      */
-    moment?: Moment;
+    snapshot?: Snapshot;
 };
 export type Step = Invocation & Action;
 export type Settings = {
@@ -52,8 +52,8 @@ export declare class Host {
     /** Whether the room was stored or has run a function, unlike one that was only read or was loaded for a misspelled name. */
     isUsed: boolean;
     isCopy: boolean;
-    /** @type {Surroundings} */
-    surroundings: Surroundings;
+    /** @type {RoomContext} */
+    context: RoomContext;
     /** @type {Instance} */
     instance: Instance;
     record: RoomRecord;
@@ -76,8 +76,8 @@ export declare class Host {
      * @param {Kind} kind @param {Room} room @param {string} id @param {Settings} settings
      */
     constructor(kind: Kind, room: Room, id: string, settings: Settings);
-    /** @returns {Moment} */
-    get moment(): Moment;
+    /** @returns {Snapshot} */
+    get snapshot(): Snapshot;
     /**
      * Runs a function of the room's class, applies its changes, and returns its result. A refusal is returned and an exception is thrown,
      * and both leave the room unchanged.
@@ -92,14 +92,14 @@ export declare class Host {
      * @returns {Promise<Outcome>}
      */
     runIfPresent(step: Step): Promise<Outcome>;
-    /** Publishes the room's current state to its pages. @param {Omit<Change, "moment">} [extra] */
-    publish(extra?: Omit<Change, "moment">): void;
+    /** Publishes the room's current state to its pages. @param {Omit<Change, "snapshot">} [extra] */
+    publish(extra?: Omit<Change, "snapshot">): void;
     /**
      * Reports an error by throwing it inside `room.do`, where the SDK catches it, so that the log, a rollout and the test kit learn of it.
      * @param {unknown} error
      * @param {string} [source] the function to blame, such as "match.join", for an error that no function has thrown
      */
     report(error: unknown, source?: string): void;
-    /** Computes a user's view and discards it. @param {Moment} moment @param {Caller} viewer */
-    tryView(moment: Moment, viewer: Caller): void;
+    /** Computes a user's view and discards it. @param {Snapshot} snapshot @param {Caller} viewer */
+    tryView(snapshot: Snapshot, viewer: Caller): void;
 }

@@ -1,7 +1,7 @@
 import { Call } from "../call.js";
 import { Room } from "../room.js";
 import type { Definition, RoomClass } from "../../shared/types.js";
-import type { Surroundings } from "./run.js";
+import type { RoomContext } from "./run.js";
 import type { CheckedDefinition } from "../task.js";
 /** One typed kind of room. It checks its class when the backend starts, holds the version and tick interval, and creates rooms' objects. */
 export declare class Kind {
@@ -23,8 +23,8 @@ export declare class Kind {
      * @param {RoomClass} Class @param {string} id
      */
     nameOfRoom(Class: RoomClass, id: string): string;
-    /** @param {string} id @param {Surroundings} surroundings */
-    instantiate(id: string, surroundings: Surroundings): Instance;
+    /** @param {string} id @param {RoomContext} context */
+    instantiate(id: string, context: RoomContext): Instance;
 }
 /**
  * Wraps and freezes the object of one loaded room, and redirects its `state` to the running function's Run. It lists the calls,
@@ -39,8 +39,8 @@ export declare class Instance {
     tasks: Map<string, CheckedDefinition>;
     /** The field name of each event and task. @type {Map<object, string>} */
     memberNames: Map<object, string>;
-    /** @param {Room & Definition} object @param {Surroundings} surroundings */
-    constructor(object: Room & Definition, surroundings: Surroundings);
+    /** @param {Room & Definition} object @param {RoomContext} context */
+    constructor(object: Room & Definition, context: RoomContext);
     /**
      * Returns the named method, bound to the room's object, for other rooms and servers. It throws for a hook, a member of Room or a missing method.
      * @param {unknown} name @returns {(...args: unknown[]) => unknown}

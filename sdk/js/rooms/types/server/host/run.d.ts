@@ -4,7 +4,7 @@ import type { EventMessage } from "../../shared/protocol.js";
 import type { RoomClass } from "../../shared/types.js";
 import type { Phase } from "../storage/record.js";
 import type { SavedTask } from "../task.js";
-export type Moment = {
+export type Snapshot = {
     state: object;
     online: readonly string[];
     alarmAt: number | null;
@@ -39,7 +39,7 @@ export type Emitted = {
     message: EventMessage;
     user?: string;
 };
-export type Surroundings = {
+export type RoomContext = {
     /**
      * whether the room is a copy in a dry run
      */
@@ -61,7 +61,7 @@ export type Surroundings = {
 /** @import { SavedTask } from "../task.js" */
 /**
  * An immutable snapshot of a room between two functions.
- * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Moment
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Snapshot
  */
 /** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
 /** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
@@ -75,8 +75,8 @@ export type Surroundings = {
  */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
 /**
- * What a function can reach besides the room's Moment: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
- * @typedef {object} Surroundings
+ * What a function can reach besides the room's Snapshot: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
+ * @typedef {object} RoomContext
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
@@ -102,8 +102,8 @@ export declare const whileLoading: <T>(isCopy: boolean, load: () => T) => T;
  * @returns {boolean}
  */
 export declare function isDryRun(): boolean;
-/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {Surroundings} surroundings */
-export declare const adopt: (member: object, surroundings: Surroundings) => undefined;
+/** Ties a room's object, or one of its events or tasks, to its loaded room, so that `runOf` accepts it. @param {object} member @param {RoomContext} context */
+export declare const adopt: (member: object, context: RoomContext) => undefined;
 /**
  * Returns the current Run of the room to which an object, event or task belongs. Outside that room's running function, it reports the first such
  * use as an error, and returns a Run without effect. It throws for the object of a room that is not loaded.
@@ -126,7 +126,7 @@ export declare class Run {
     #private;
     name: string;
     depth: number;
-    surroundings: Surroundings;
+    context: RoomContext;
     access: Access;
     tasks: readonly SavedTask[];
     hasAwaited: boolean;
@@ -152,8 +152,8 @@ export declare class Run {
         code: string;
     }[];
     builtins: BuiltinWatch;
-    /** @param {Surroundings} surroundings @param {Moment} moment @param {Invocation} invocation */
-    constructor(surroundings: Surroundings, { state, online, alarmAt, tasks }: Moment, { name, caller, access, depth, isTask }: Invocation);
+    /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
+    constructor(context: RoomContext, { state, online, alarmAt, tasks }: Snapshot, { name, caller, access, depth, isTask }: Invocation);
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;

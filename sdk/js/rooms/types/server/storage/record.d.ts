@@ -17,7 +17,7 @@ export type Saved = {
      */
     version: number;
     /**
-     * a random ID that distinguishes the room from deleted ones of the same name
+     * the room's incarnation: a random ID that distinguishes the room from deleted ones of the same name
      */
     life: string;
     phase: Phase;
@@ -53,7 +53,7 @@ export type Attempt = <T>(name: string, action: () => T) => T;
 /** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
 export declare class RoomRecord {
     #private;
-    life: string;
+    incarnation: string;
     isMigrated: boolean;
     /** @type {Phase} */
     phase: Phase;

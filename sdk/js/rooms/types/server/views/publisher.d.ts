@@ -1,12 +1,12 @@
 import type { Room, Session } from "@trunkline/backend";
 import type { Down, Reply } from "../../shared/protocol.js";
-import type { Emitted, Moment } from "../host/run.js";
+import type { Emitted, Snapshot } from "../host/run.js";
 import type { Viewer } from "./views.js";
 export type Change = {
     /**
      * the room after the step
      */
-    moment: Moment;
+    snapshot: Snapshot;
     events?: Emitted[];
     /**
      * the users who still get the events that are addressed to them, although the step has taken them offline
@@ -31,7 +31,7 @@ export type Seat = {
     /**
      * what that view shows
      */
-    moment?: Moment;
+    snapshot?: Snapshot;
     /**
      * whether the page was told that its view throws
      */
@@ -42,7 +42,7 @@ export type Seat = {
     owed: Down;
 };
 export type Source = {
-    viewerOf: (moment: Moment) => Viewer;
+    viewerOf: (snapshot: Snapshot) => Viewer;
     /**
      * runs one round of views, and reports its exception
      */
@@ -50,16 +50,16 @@ export type Source = {
 };
 /** Throws unless one function's events fit into a message for each user. @param {Emitted[]} events @param {number} [maxMessage] */
 export declare function checkEvents(events: Emitted[], maxMessage?: number): void;
-/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, a Lead releases some of them earlier. */
+/** Sends a room's pages their views, events and replies after the commit. In an optimistic room, OptimisticUpdates releases some of them earlier. */
 export declare class Publisher {
     #private;
     /** The room as of its last commit. */
-    committed: Moment;
+    committed: Snapshot;
     /**
-     * @param {Room} room @param {Moment} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+     * @param {Room} room @param {Snapshot} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
      * @param {Source} source @param {boolean} isOptimistic
      */
-    constructor(room: Room, loaded: Moment, identity: Pick<Down, "version" | "life">, source: Source, isOptimistic: boolean);
+    constructor(room: Room, loaded: Snapshot, identity: Pick<Down, "version" | "life">, source: Source, isOptimistic: boolean);
     /**
      * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
      * @param {Change} change

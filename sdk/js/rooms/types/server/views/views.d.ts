@@ -4,7 +4,7 @@ export type Viewer = (user: User, before: unknown) => {
     view: unknown;
     isPersonal: boolean;
 };
-/** Computes each page's view of one moment, and the update to it. A view that all users share is computed and compared only once. */
+/** Computes each page's view of one snapshot, and the update to it. A view that all users share is computed and compared only once. */
 export declare class Views {
     #private;
     /** @param {Viewer} compute */
