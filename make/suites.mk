@@ -107,7 +107,7 @@ s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs microm
 	@$(REAL_TIME) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store
 
 runtimes: $(RUNTIMES) ## test fetched responses of the JavaScript backend on Bun, Deno and a newer Node (needs micromamba)
-	@$(LOGGED) env TRUNKLINE_RUNTIMES=$(RUNTIMES) node --test $(JS)/test/codings.test.js
+	@$(LOGGED) env TRUNKLINE_RUNTIMES=$(RUNTIMES) node --test $(JS)/test/backend/codings.test.js
 
 postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres

@@ -21,7 +21,7 @@ func TestGoldenCheckAnswers(t *testing.T) {
 	}
 }
 
-// sdk/js/test/dry-run.test.js has the same bytes.
+// sdk/js/test/backend/dry-run.test.js has the same bytes.
 const (
 	goldenFailure = "0000000000000007" + "0000000000000002" + "000005dc" + "0004" + "03612e62" + "03613a31"
 	goldenDryRun  = "0011" + "03613a31" + "0000000000000000" + "0000000000000000" + "00000000" + "0011" + "03612e62" + "00"

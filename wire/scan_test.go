@@ -8,7 +8,7 @@ import (
 
 var samplePage = ScanPage{Next: 9, Rooms: 4, Skipped: 1, Epoch: 1, Due: []DueRoom{{Room: 2, Alarm: 1_700_000_000_000}, {Room: 5, Retry: true}}}
 
-// sdk/js/test/scan.test.js checks the same encoding.
+// sdk/js/test/backend/scan.test.js checks the same encoding.
 func TestScanPageGolden(t *testing.T) {
 	const want = "0000000000000009" + "00" + "00000004" + "00000001" + "0000000000000001" +
 		"0000000000000002" + "0000018bcfe56800" + "00" + "0000000000000005" + "0000000000000000" + "01"

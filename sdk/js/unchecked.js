@@ -16,9 +16,9 @@ const folders = {
   "sdk/js/bench": "echo.js server.js",
   "sdk/js/client": "api.js auto.js client.js connection.js events.js transport.js",
   "sdk/js": "codec.js",
-  "sdk/js/test": `
-    attempt.test.js auto.test.js backend.test.js client.test.js codec.test.js crashing.js errors.test.js fake.js
-    lease.test.js move.test.js node.js resend.test.js router.js size.test.js store.test.js`,
+  "sdk/js/test": "crashing.js fake.js node.js router.js packages/codec.test.js",
+  "sdk/js/test/backend": "attempt.test.js backend.test.js lease.test.js move.test.js resend.test.js store.test.js",
+  "sdk/js/test/client": "auto.test.js client.test.js errors.test.js size.test.js",
   "test/compat/node": "backend.mjs client.mjs create.mjs talk.mjs",
   "test/examples/testdata": "socketio-client.mjs",
   "test/transports/testdata": "backend.mjs create.mjs player.js",

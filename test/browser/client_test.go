@@ -181,7 +181,7 @@ func TestPageOutlivesItsNodes(t *testing.T) {
 }
 
 // A paused node keeps its connections open, so the client must detect the failure with a timeout. Its length is tested in fake
-// time, in sdk/js/test/client.test.js.
+// time, in sdk/js/test/client/client.test.js.
 func TestPageLeavesASilentNode(t *testing.T) {
 	w := newFixture(t, 2)
 	w.startEchoBackend()

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// goProgram matches an example that is a whole program, or the test of the program before it. sdk/js/test/manual.test.js checks
+// goProgram matches an example that is a whole program, or the test of the program before it. sdk/js/test/packages/manual.test.js checks
 // those in JavaScript.
 var goProgram = regexp.MustCompile("(?ms)^```go\n((// main_test.go\n)?package main\n.*?)^```")
 

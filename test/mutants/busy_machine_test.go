@@ -9,6 +9,6 @@ var busyMachineMutants = []mutant{
 	{"a node refuses lanes beyond a peer's share", "edge/link/connect.go", " && l.hasRoomLocked(main)", "", "edge/link", "ItsShare"},
 	{"a lane's dial ends with its main lane", "edge/link/connect.go", "case <-main.dropped:", "case <-s.link.s.done:", "edge/link", "WaitForTheirMain"},
 	{"members have their own handshake slots", "cluster/nodeport/limit.go", "return p.stranger", "return true", "cluster/nodeport", "EvictNoHandshake"},
-	{"JS: an unannounced message awaits nothing", "sdk/js/backend/sessions/sessions.js", "if (announcing) await", "if (trace.on) await", "trace", "no more promises"},
-	{"JS: only a returning client's first messages are essential", "sdk/js/backend/room/trace.js", "|| mayBeResent &&", `|| handler === "message" &&`, "trace", "returning client"},
+	{"JS: an unannounced message awaits nothing", "sdk/js/backend/sessions/sessions.js", "if (announcing) await", "if (trace.on) await", "backend/trace", "no more promises"},
+	{"JS: only a returning client's first messages are essential", "sdk/js/backend/room/trace.js", "|| mayBeResent &&", `|| handler === "message" &&`, "backend/trace", "returning client"},
 }

@@ -11,8 +11,8 @@ var graceMutants = []mutant{
 	{"a short grace runs to its end", "edge/owner/graces.go", "g.startGrace(b, t.Gen, t.CurrentGrace())", "g.startGrace(b, t.Gen, t.CurrentGrace()*9/10)", "edge", "OnlyShorten"},
 	{"a shorter grace cuts the lease", "tunnel/lease.go", "change.To < change.From", "false", "tunnel", "GraceFollows"},
 	{"a node's grace follows its grants", "edge/owner/tunnel.go", "t.grace.Store(int64(t.backend.graceFor(asked)))", "", "edge", "ChangedGrace"},
-	{"JS: a backend shortens an older node's grants", "sdk/js/backend/tunnel/tunnel.js", "Math.min(size, lease.longest)", "size", "grace", "older node"},
-	{"JS: a short lease ends before the grace", "sdk/js/backend/tunnel/lease.js", "grace * 0.9", "grace", "grace", "older node"},
+	{"JS: a backend shortens an older node's grants", "sdk/js/backend/tunnel/tunnel.js", "Math.min(size, lease.longest)", "size", "backend/grace", "older node"},
+	{"JS: a short lease ends before the grace", "sdk/js/backend/tunnel/lease.js", "grace * 0.9", "grace", "backend/grace", "older node"},
 
 	{"an older peer gets no round trips", "tunnel/room.go", "r.m.sendsRoundTrips && ", "", "tunnel", "RoundTrip"},
 	{"a backend must offer round trips", "tunnel/native.go", "hello.Features&wire.FeatureRoundTrips != 0", "true", "tunnel", "RoundTrip"},

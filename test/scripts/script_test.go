@@ -50,7 +50,7 @@ func readScripts(t *testing.T, path string, common map[string][]step) (scripts [
 // Rule 11.6: `reconnect` learns of a gap.
 //
 // Rule 15.8: An exception after which a room goes on is logged. For a rejection that a JavaScript handler has started, see
-// [rejection.test.js](sdk/js/test/rejection.test.js).
+// [backend/rejection.test.js](sdk/js/test/backend/rejection.test.js).
 //
 // Rule 25.3: A commit confirms only what it has captured. Failed handlers, deletions, releases and moves wait for the one in
 // flight.
@@ -58,7 +58,7 @@ func readScripts(t *testing.T, path string, common map[string][]step) (scripts [
 // Rule 25.14: A change that makes `save` fail is skipped, a passing failure costs no message, and a rollback no search.
 //
 // Rule 37.3: A deletion closes the players who have waited through a failover, but no newcomer of a successor. See also
-// sdk/js/test/delete.test.js.
+// sdk/js/test/backend/delete.test.js.
 //
 // Rule 46.2: In both SDKs, only a committed post is sent, and its target answers only after the commit of its number. A duplicate
 // reaches no handler, also after a deletion of either room.

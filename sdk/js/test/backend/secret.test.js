@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { issueToken, s3Bucket } from "../../backend/backend.js";
+import { appOf } from "../../backend/secret.js";
+import { App, LONG_GRACE, startNode, until } from "../node.js";
+import { open, startRouter } from "../router.js";
+
+const SECRET = "my-long-app-secret-0123456789";
+const utf16 = Buffer.from(`\ufeff${SECRET}\r\n`, "utf16le");
+/** What readFileSync(path, "utf8") returns for the files that editors and shells save. */
+const SAVED = [`${SECRET}\n`, `${SECRET}\r\n`, `\ufeff${SECRET}\n`, ` ${SECRET}\u0085\u200b`, String(utf16), String(Buffer.from(utf16).swap16())];
+
+test("a saved secret signs the same token as the clean one", (t) => {
+  t.mock.timers.enable({ apis: ["Date"] });
+  const { mock } = t.mock.method(console, "warn", () => {}), user = "ann", clean = issueToken(SECRET, { user });
+  assert.equal(mock.callCount(), 0);
+  for (const secret of SAVED) assert.equal(issueToken(secret, { user }), clean);
+  assert.equal(issueToken(SECRET, { user, app: `${appOf(SECRET).toUpperCase()}\n` }), clean);
+  assert.equal(mock.callCount(), 1);
+  assert.match(mock.calls[0].arguments[0], /white space.*exactSecret/);
+  for (const [secret, original] of [[SAVED[0], SAVED[0]], [SAVED[2], `\ufeff${SECRET}`]]) {
+    const token = issueToken(secret, { user, app: appOf(original) });
+    assert.equal(token, issueToken(original, { user, exactSecret: true }));
+    assert.notEqual(token, clean);
+  }
+  assert.throws(() => issueToken(" \n", { user }), /only white space/);
+  assert.throws(() => issueToken(String(Buffer.from("\ufeffsécret", "utf16le")), { user }), /UTF-16/);
+});
+
+test("a backend attaches with a saved secret, also if its app has the white space", async (t) => {
+  const node = await startNode(LONG_GRACE, "--apps=listed");
+  for (const [saved, created] of [["one-%\n", "one-%"], ["two-% ", "two-% "], ["\ufeffthree-%\r\n", "\ufeffthree-%"]]) {
+    const app = new App(t, node), secret = created.replace("%", SECRET);
+    const response = await fetch(`http://${node.admin}/v1/apps`, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ secret }) });
+    assert.ok(response.ok);
+    const { appId } = await response.json();
+    await app.serve({}, { secret: saved.replace("%", SECRET) }).ready;
+    await until(async () => (await (await fetch(`http://${node.admin}/v1/backends`)).text()).includes(appId));
+    assert.match(app.log, /white space/);
+  }
+  await assert.rejects(new App(t, node).serve({}, { secret: `one-${SECRET}\n`, exactSecret: true }).closed, { code: 4502 });
+});
+
+test("with open apps, an app that exists with the white space stays in use", async (t) => {
+  const node = await startNode(LONG_GRACE), app = new App(t, node), secret = `${app.secret}\n`;
+  const backendsOf = async (id) => (await (await fetch(`http://${node.admin}/v1/backends`)).text()).split(id).length - 1;
+  await app.serve({}, { secret }).ready;
+  await until(async () => await backendsOf(app.id) === 1);
+  assert.match(app.log, /ignoring white space/);
+  const audience = () => JSON.parse(Buffer.from(issueToken(secret, { user: "ann" }).split(".")[1], "base64url")).aud;
+  assert.equal(audience(), app.id);
+  await app.serve({}, { secret, exactSecret: true }).ready;
+  await app.serve({}, { secret }).ready;
+  await until(async () => await backendsOf(appOf(secret)) === 2);
+  assert.match(app.log, /using the app whose secret includes white space/);
+  assert.equal(audience(), appOf(secret));
+});
+
+test("an unknown option causes one warning", async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  issueToken(SECRET, { user: "ann", rooms: "lobby" });
+  s3Bucket({ url: "http://127.0.0.1/b", accessKeyId: "a" });
+  const { router, receive } = startRouter({
+    join(room, session) {
+      for (let i = 0; i < 2; i++) room.broadcast("x", { exclude: session });
+      session.send("x", { reliable: false });
+    },
+  });
+  receive(open);
+  await router.flush();
+  assert.deepEqual(mock.calls.map((call) => /unknown option (\w+)/.exec(call.arguments[0])[1]), ["rooms", "accessKeyId", "exclude", "reliable"]);
+});

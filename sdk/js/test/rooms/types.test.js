@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { build } from "esbuild";
+import { inSDK, tsc } from "../../generate.js";
+import { typedProject } from "../typed.js";
+
+const guide = ["typed-rooms", "lifecycle", "store", "alarms", "tasks", "posts", "logins", "http", "crashes", "testing", "rollouts"]
+  .map((name) => readFileSync(inSDK(`../../docs/build/${name}.md`), "utf8")).join("\n");
+
+test("the example and the guide compile, and each wrong name, payload and result fails on its line with a message that names it", (t) => {
+  const folder = typedProject(t);
+  cpSync(inSDK("test/testdata/typed.ts"), join(folder, "typed.ts"));
+  writeFileSync(join(folder, "ws.d.ts"), 'declare module "ws";');
+  const programs = [...guide.matchAll(/^```ts\n\/\/ (\S+\.ts)\n(import .*?)^```/gms)];
+  for (const [, name, text] of programs) writeFileSync(join(folder, `guide-${name}`), text.replaceAll('from "./', 'from "./guide-'));
+  assert.ok(programs.length >= 6);
+
+  const errors = tsc("-p", folder), lines = readFileSync(join(folder, "typed.ts"), "utf8").split("\n");
+  const expected = lines.map((line, i) => ({ place: `typed.ts(${i + 1},`, text: line.split(" // error: ")[1] })).filter(({ text }) => text);
+  assert.deepEqual(errors.filter((error) => !expected.some(({ place, text }) => error.includes(place) && error.includes(text))), []);
+  assert.equal(errors.length, expected.length, errors.join("\n"));
+});
+
+test("a page gets less than 5 KB of the package, minified and compressed, and no code of the server", async (t) => {
+  const contents = 'export * from "./page/client.js"; export * from "./page/react.js";';
+  const { outputFiles, metafile } = await build({
+    stdin: { contents, resolveDir: inSDK("rooms") }, external: ["@trunkline/client", "react"],
+    bundle: true, minify: true, format: "esm", write: false, metafile: true,
+  });
+  const size = gzipSync(outputFiles[0].contents, { level: 9 }).length;
+  t.diagnostic(`${size} bytes`);
+  assert.ok(size < 5000, `${size} bytes`);
+  assert.deepEqual(Object.keys(metafile.inputs).filter((path) => !/rooms\/(page|shared)\/|<stdin>/.test(path)), []);
+});
