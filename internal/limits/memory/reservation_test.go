@@ -2,6 +2,7 @@ package memory
 
 import (
 	"net/netip"
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -112,16 +113,34 @@ func TestConnectionsAndBodiesEvictEachOther(t *testing.T) {
 	})
 }
 
+// equalGuests returns n guests of one app that rank the same when they use the same amount. A Tally is a sketch with a random seed,
+// so it occasionally overcounts one of a dozen arbitrary guests.
+func equalGuests(n int) []ratelimit.Consumer {
+	for first := 0; ; first += n {
+		var tally ratelimit.Tally
+		var guests []ratelimit.Consumer
+		for i := first; i < first+n; i++ {
+			guests = append(guests, guest(app(1), i, i, ipv4(i)))
+			tally.Add(guests[i-first], 1)
+		}
+		if !slices.ContainsFunc(guests, func(g ratelimit.Consumer) bool { return tally.Rank(g, 1) != tally.Rank(guests[0], 1) }) {
+			return guests
+		}
+	}
+}
+
 func TestNewUploadEvictsNoneOfItsOwnSize(t *testing.T) {
+	guests := equalGuests(11)
+	newcomer, uploaders := guests[0], guests[1:]
 	for length, buffer := range map[int64]int{70 << 10: 256 << 10, 3 << 20: 4 << 20} {
 		budget := NewBudget(int64(20 * buffer))
-		for i := range 10 {
-			budget.Reserve(guest(app(1), i, i, ipv4(i)), length, nil).GrowTo(buffer)
+		for _, uploader := range uploaders {
+			budget.Reserve(uploader, length, nil).GrowTo(buffer)
 		}
-		if budget.Reserve(modestGuest, length, nil).GrowTo(64 << 10) {
+		if budget.Reserve(newcomer, length, nil).GrowTo(64 << 10) {
 			t.Errorf("an upload of %d bytes has displaced an equal one that was almost complete", length)
 		}
-		if !budget.Reserve(modestGuest, 20_000, nil).GrowTo(64 << 10) {
+		if !budget.Reserve(newcomer, 20_000, nil).GrowTo(64 << 10) {
 			t.Error("a small upload was refused")
 		}
 	}
