@@ -24,7 +24,7 @@ class Storage {
 
 let pages = 0;
 /** Returns the module as a newly loaded page has it. */
-const newPage = () => import("../client/remember.js?" + ++pages);
+const newPage = () => import("../../client/remember.js?" + ++pages);
 const userIn = async (page, options) => claims(await page.login({ ...where, ...options })).id;
 
 function setGlobal(name, get) {

@@ -37,7 +37,7 @@ function check(t, pages) {
 
 test("the manual's whole programs use only what the packages offer", (t) => {
   const names = ["README.md", ...readdirSync(inSDK("../../docs"), { recursive: true }).map((name) => `docs/${name}`)];
-  const pages = names.filter((name) => name.endsWith(".md")).map((name) => [name, readFileSync(inSDK("../../..", name), "utf8")]);
+  const pages = names.filter((name) => name.endsWith(".md")).map((name) => [name, readFileSync(inSDK("../..", name), "utf8")]);
   pages.push(["broken.md", '# Title\n\n```js\nimport { serve } from "@trunkline/backend";\nserve(missing, {});\n```\n']);
   const { programs, errors } = check(t, Object.fromEntries(pages));
   assert.ok(programs > 1);
