@@ -148,10 +148,10 @@ func (p project) goInstall() string {
 	return filepath.Join(p.dir, "trunkline")
 }
 
-// installWithRooms runs a block of install.md that includes typed rooms. npm is offline, so their dependencies come from the repository.
+// installWithRooms runs a block of install.md that includes typed rooms. npm is offline, so their dependency comes from the repository.
 func (p project) installWithRooms(text string) {
 	p.run(`tools=$ROOT/sdk/js/node_modules
-		tar -czf immer.tgz -C "$tools" immer; tar -czf spec.tgz -C "$tools/@standard-schema" spec; npm install ./immer.tgz ./spec.tgz`)
+		tar -czf spec.tgz -C "$tools/@standard-schema" spec; npm install ./spec.tgz`)
 	// Offline, npm takes React for a conflict between the two packages that have it as an optional peer.
 	// TestReleaseNeedsOnlyNodeAndARegistry resolves the peers.
 	p.run("export npm_config_legacy_peer_deps=true\n" + installPage(p.t, text))

@@ -2,7 +2,7 @@
 // exception that those could explain is inconclusive, and is not reported. docs/internals/design/typed-rooms.md has the rules.
 
 import { isRecord } from "../../shared/json.js";
-import { seal } from "../state/draft.js";
+import { seal } from "../state/seal.js";
 import { currentRun, isolatedCopy } from "./run.js";
 /** @import { Host } from "./host.js" */
 /** @import { Caller } from "./run.js" */

@@ -156,13 +156,13 @@ export class Host {
   }
 
   /**
-   * A synchronous function ends without yielding, so that no other room sees its writes to borrowed objects.
+   * A synchronous function ends without yielding, so that no other room sees its writes to constants.
    * @param {Step} step @returns {Outcome | Promise<Outcome>}
    */
   #execute(step) {
     const { name, action, snapshot = this.snapshot, online = snapshot.online, access = "write" } = step;
     const run = new Run(this.context, online === snapshot.online ? snapshot : { ...snapshot, online }, step);
-    if (access !== "write") run.builtins.arm(); // its state has no guard
+    if (access !== "write") run.builtins.arm(); // its state has no proxy
 
     let result;
     try {
@@ -173,7 +173,7 @@ export class Host {
     if (!isThenable(result)) return this.#finish(step, run, { result });
 
     const running = Promise.resolve(result);
-    run.hasAwaited = true;
+    run.suspend();
     return withTimeout(running, this.#timeout, `${this.kind.name}.${name}`).then((value) => this.#finish(step, run, { result: value }), (error) => {
       if (error instanceof FunctionTimeout) run.timeOut(running);
       return this.#finish(step, run, { error });
@@ -183,6 +183,7 @@ export class Host {
   /** @param {Step} step @param {Run} run @param {{ result: unknown } | { error: unknown }} end @returns {Outcome} */
   #finish(step, run, end) {
     const { returns, lacksCaller } = step;
+    let hasSucceeded = false;
     try {
       run.checkWrites(Boolean(step.hasSafeInput) && "result" in end); // an exception may come from damage that a quick check missed
       if ("error" in end) throw end.error;
@@ -194,12 +195,13 @@ export class Host {
       if (run.access !== "read") checkResult(value);
       if (run.events.length) checkEvents(run.events, this.settings.maxMessage);
       if (run.access === "write") this.#apply(run);
+      hasSucceeded = true;
       return { value };
     } catch (error) {
       if (error instanceof Refusal && !lacksCaller) return outcomeOf(error);
       throw new FunctionError(this.kind.name, step, run.explain(error));
     } finally {
-      run.end();
+      run.end(hasSucceeded);
     }
   }
 

@@ -1,9 +1,10 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { checkJSON, copyJSON } from "../../shared/json.js";
+import { copyJSON } from "../../shared/json.js";
 import { encodeUse } from "../../shared/protocol.js";
-import { BuiltinWatch } from "../state/prototype-pollution.js";
+import { UNDONE } from "../state/added-objects.js";
+import { deepCopy } from "../state/copy.js";
 import { Draft } from "../state/draft.js";
-import { originalOf } from "../state/loans.js";
+import { BuiltinWatch } from "../state/prototype-pollution.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../../shared/protocol.js" */
 /** @import { RoomClass } from "../../shared/types.js" */
@@ -107,17 +108,17 @@ export function noteRefusal(code) {
 }
 
 /**
- * Returns a deep copy of a value, without the writes that other rooms' functions have made to a constant in it.
+ * Returns a deep copy of a value, without the writes that other functions have made to a constant in it.
  * @param {unknown} value @param {string} name @returns {any}
  */
 export function isolatedCopy(value, name) {
-  const run = storedRun(), contentOf = run ? run.contentOf.bind(run) : originalOf;
-  return value === undefined ? value : JSON.parse(JSON.stringify(checkJSON(value, name), (_, part) => typeof part === "object" ? contentOf(part) : part));
+  const current = runs.getStore();
+  if (typeof current === "object") return current.copy(value, name);
+  return deepCopy(value, name, current === undefined ? undefined : {});
 }
 
 /** One run of one function of a room. It collects the function's effects, such as the new state, posts and tasks, and applies none of them. */
 export class Run {
-  hasAwaited = false;
   hasEnded = false;
   hasTimedOut = false;
   hasReadCaller = false;
@@ -133,6 +134,7 @@ export class Run {
   /** @type {{ user: string, code: string }[]} */
   kicks = [];
   builtins = new BuiltinWatch();
+  #hasAwaited = false;
   #caller;
   #isTask;
   #before;
@@ -254,7 +256,7 @@ export class Run {
 
   /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
   finishState() {
-    return this.#draft?.finish((topic, text) => this.warn(topic, text)) ?? this.#before;
+    return this.#draft?.finish() ?? this.#before;
   }
 
   /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
@@ -270,33 +272,41 @@ export class Run {
   /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
   checkWrites(isQuick) {
     try {
-      this.#draft?.loans.check(this.hasAwaited);
+      this.#draft?.added.check();
     } finally {
       this.builtins.check(isQuick);
     }
   }
 
-  /** Returns an object's content without other rooms' pending writes. @param {object} object */
-  contentOf(object) {
-    return this.#draft && !this.hasEnded ? this.#draft.loans.contentOf(object) : originalOf(object);
+  /** @param {unknown} value @param {string} name */
+  copy(value, name) {
+    return deepCopy(value, name, this.hasEnded ? undefined : { added: this.#draft?.added, onUndo: () => this.warn("undone", `a part of the copied ${name} ${UNDONE}`) });
   }
 
-  /** @param {Promise<unknown>} running the function's promise. Its later writes to borrowed objects are undone when it settles */
+  /** Call it when the function has returned a promise. */
+  suspend() {
+    this.#hasAwaited = true;
+    this.#draft?.added.suspend();
+  }
+
+  /** @param {Promise<unknown>} running the function's promise. Its later writes to added objects are undone when it settles */
   timeOut(running) {
     this.hasTimedOut = true;
-    const restore = () => this.#draft?.loans.restoreAgain();
+    const restore = () => this.#draft?.added.restoreAgain();
     running.then(restore, restore);
   }
 
-  end() {
+  /** @param {boolean} [hasSucceeded] */
+  end(hasSucceeded = false) {
     this.hasEnded = true;
-    this.#draft?.close();
+    this.#draft?.added.end(hasSucceeded);
   }
 
   #openDraft() {
     if (this.#draft) return this.#draft;
-    this.#draft = new Draft(this.#before, this.builtins);
-    if (this.hasEnded) this.#draft.close();
+    this.#draft = new Draft(this.#before, this.builtins, (topic, text) => this.warn(topic, text));
+    if (this.#hasAwaited) this.#draft.added.suspend();
+    if (this.hasEnded) this.#draft.added.end(false);
     return this.#draft;
   }
 

@@ -1,7 +1,8 @@
 // A key such as "constructor" leads from plain data to JavaScript's built-in objects. Hiding those would break code that compares
 // constructors, as deep equality does, so writes to them are detected and reverted instead.
 
-const { getPrototypeOf, hasOwn, keys: keysOf } = Object; // a write may have replaced the originals
+// A write may have replaced the originals.
+const { getOwnPropertyDescriptor, getPrototypeOf, hasOwn, keys: keysOf } = Object, { propertyIsEnumerable } = Object.prototype;
 
 /** The built-in objects that plain data leads to, with their paths. @type {Map<any, string>} */
 let paths = new Map();
@@ -9,6 +10,27 @@ let paths = new Map();
 let baselines = [];
 /** Matches a key that a string, number or boolean inherits, or an escape that could spell one. */
 const INHERITED = new RegExp(`\\b(${[Object, String, Number].flatMap((type) => Object.getOwnPropertyNames(type.prototype)).join("|")})\\b|\\\\u00[4-7]`);
+
+export const FORBIDDEN_KEY = 'cannot have the key "__proto__"; reject that key in the schema, or add a prefix to keys that clients choose';
+
+/** @type {PropertyDescriptor} */
+const HIDDEN_PROTOTYPE = {
+  configurable: true,
+  get() {},
+  set() {
+    throw new TypeError(`an object in the state ${FORBIDDEN_KEY}`);
+  },
+};
+
+/** Hides `__proto__` on an object that no proxy covers. @param {object} object */
+export function hidePrototype(object) {
+  if (!hasOwn(object, "__proto__")) Reflect.defineProperty(object, "__proto__", HIDDEN_PROTOTYPE);
+}
+
+/** @param {object} object */
+export function showPrototype(object) {
+  if (!propertyIsEnumerable.call(object, "__proto__")) Reflect.deleteProperty(object, "__proto__");
+}
 
 /** The intact content of one built-in object. */
 class Baseline {
@@ -32,12 +54,12 @@ class Baseline {
     }
     for (let i = 0; i < keys.length; i++) {
       const value = object[keys[i]];
-      if (value === values[i] || isPolyfill(value)) continue;
+      if (value === values[i] || isPolyfill(object, keys[i])) continue;
       Reflect.defineProperty(object, keys[i], descriptors[keys[i]]);
       damaged = keys[i];
     }
     for (const key of keysOf(object)) {
-      if (hasOwn(descriptors, key) || isPolyfill(object[key])) continue;
+      if (hasOwn(descriptors, key) || isPolyfill(object, key)) continue;
       Reflect.deleteProperty(object, key);
       damaged = key;
     }
@@ -45,8 +67,14 @@ class Baseline {
   }
 }
 
-/** Only the program can supply a function that is not built in. @param {unknown} value */
-const isPolyfill = (value) => typeof value === "function" && !paths.has(value);
+/** @param {unknown} value */
+const isNewFunction = (value) => typeof value === "function" && !paths.has(value);
+
+/** Only the program can define an accessor, or supply a function that is not built in. @param {object} object @param {string} key */
+function isPolyfill(object, key) {
+  const descriptor = getOwnPropertyDescriptor(object, key);
+  return descriptor && (!hasOwn(descriptor, "value") || isNewFunction(descriptor.value));
+}
 
 /** Reports whether JSON may contain a key that leads from a primitive to a built-in object. @param {string} json */
 export const mayNameBuiltin = (json) => INHERITED.test(json);
@@ -58,7 +86,7 @@ export function recordBuiltins() {
   for (const type of types) paths.set(type.prototype, `${type.name}.prototype`);
   for (const [object, path] of [...paths]) {
     for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(object))) {
-      if (isPolyfill(value)) paths.set(value, `${path}.${key}`);
+      if (isNewFunction(value)) paths.set(value, `${path}.${key}`);
     }
   }
   baselines = [...paths.keys()].map((object) => new Baseline(object));

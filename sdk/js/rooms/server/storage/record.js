@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { isRecord } from "../../shared/json.js";
-import { seal } from "../state/draft.js";
+import { seal } from "../state/seal.js";
 import { IncrementalJSON } from "./incremental-json.js";
 import { RateLimits } from "../calls/rate-limits.js";
 import { Receipts } from "../calls/receipts.js";

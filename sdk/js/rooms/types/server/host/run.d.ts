@@ -117,7 +117,7 @@ export declare const callerOf: ({ user, name, info }: Pick<Session, "user" | "na
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
 /**
- * Returns a deep copy of a value, without the writes that other rooms' functions have made to a constant in it.
+ * Returns a deep copy of a value, without the writes that other functions have made to a constant in it.
  * @param {unknown} value @param {string} name @returns {any}
  */
 export declare function isolatedCopy(value: unknown, name: string): any;
@@ -129,7 +129,6 @@ export declare class Run {
     context: RoomContext;
     access: Access;
     tasks: readonly SavedTask[];
-    hasAwaited: boolean;
     hasEnded: boolean;
     hasTimedOut: boolean;
     hasReadCaller: boolean;
@@ -188,9 +187,12 @@ export declare class Run {
     explain(error: unknown): unknown;
     /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
     checkWrites(isQuick: boolean): void;
-    /** Returns an object's content without other rooms' pending writes. @param {object} object */
-    contentOf(object: object): object;
-    /** @param {Promise<unknown>} running the function's promise. Its later writes to borrowed objects are undone when it settles */
+    /** @param {unknown} value @param {string} name */
+    copy(value: unknown, name: string): unknown;
+    /** Call it when the function has returned a promise. */
+    suspend(): void;
+    /** @param {Promise<unknown>} running the function's promise. Its later writes to added objects are undone when it settles */
     timeOut(running: Promise<unknown>): void;
-    end(): void;
+    /** @param {boolean} [hasSucceeded] */
+    end(hasSucceeded?: boolean): void;
 }

@@ -1,0 +1,119 @@
+// Turns a draft or a loaded value into a snapshot's state: plain, deeply frozen, and unchanged by a round trip through JSON.
+
+import { checkJSON, isContainer, step } from "../../shared/json.js";
+import { Added, DraftNode, nodeOf } from "./draft-node.js";
+import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
+/** @import { Draft } from "./draft.js" */
+
+/** The position of an object in the new state, and the object once it is sealed. @typedef {{ parent?: Place, key: string | number, depth: number, result?: object }} Place */
+
+/** The same limit as that of `checkJSON`. */
+export const MAX_DEPTH = 100;
+const MAX_FROZEN_PATHS = 5;
+
+/** @param {unknown} value */
+export const isPrimitive = (value) => typeof value === "string" || typeof value === "boolean" || value === null || Number.isFinite(value);
+
+/** @param {Place} place @returns {string} */
+const pathOf = ({ parent, key }) => parent ? pathOf(parent) + step(key) : String(key);
+
+/** @param {unknown} state @returns {asserts state is object} */
+function checkRoot(state) {
+  if (typeof state !== "object" || state === null) throw new TypeError(`the state must be an object or an array, got ${state === null ? null : typeof state}`);
+}
+
+/** Freezes a state that nothing else refers to, and returns it. It throws unless the state is a JSON object or array. @param {unknown} state */
+export function seal(state) {
+  checkRoot(state);
+  return checkJSON(state, "state", undefined, Object.freeze);
+}
+
+/** Copies, checks and freezes the changed parts of one draft, in one pass. A draft can be sealed only once, but stays usable. */
+export class Sealer {
+  /** The paths of the first few frozen objects that were added. @type {string[]} */
+  frozenPaths = [];
+  #draft;
+  /** The places of the added objects. A node holds its own, which is faster. @type {Map<object, Place>} */
+  #places = new Map();
+
+  /** @param {Draft} draft */
+  constructor(draft) {
+    this.#draft = draft;
+  }
+
+  /** Returns the new state, which is the old one if nothing has changed. @param {unknown} slot @returns {object} */
+  seal(slot) {
+    checkRoot(slot);
+    return this.#sealSlot(slot, { key: "state", depth: 0 });
+  }
+
+  /** @param {object} slot @param {Place} place */
+  #sealSlot(slot, place) {
+    if (slot instanceof DraftNode) return this.#sealNode(slot, place);
+    return slot instanceof Added ? this.#sealAdded(slot.object, place) : slot;
+  }
+
+  /** @param {DraftNode} node @param {Place} place */
+  #sealNode(node, place) {
+    const { base, content } = node;
+    if (node.place) return this.#sealAgain(node.place, place, false);
+    node.place = place;
+    const copy = content === base ? base : this.#copy(content, place, node);
+    const result = copy === base || isShallowEqual(copy, base) ? base : Object.freeze(copy);
+    if (place.depth > node.depth) checkDepth(result, place);
+    return place.result = result;
+  }
+
+  /** @param {object} value @param {Place} place @returns {object} */
+  #sealAdded(value, place) {
+    const node = nodeOf(value);
+    if (node?.draft === this.#draft) return this.#sealNode(node, place);
+
+    const object = this.#draft.added.add(value, () => pathOf(place)), first = this.#places.get(object);
+    if (first) return this.#sealAgain(first, place, Object.isFrozen(object));
+    if (!isContainer(object)) return checkJSON(object, pathOf(place));
+    if (this.frozenPaths.length < MAX_FROZEN_PATHS && Object.isFrozen(object)) this.frozenPaths.push(pathOf(place));
+    this.#places.set(object, place);
+    return place.result = Object.freeze(this.#copy(object, place));
+  }
+
+  /** @param {Place} first @param {Place} place @param {boolean} isFrozen */
+  #sealAgain(first, place, isFrozen) {
+    if (!first.result) throw tooDeep(place);
+    if (place.depth > first.depth) checkDepth(first.result, place);
+    if (!isFrozen) {
+      this.#draft.warn("alias", `${pathOf(place)} and ${pathOf(first)} are the same object, but become two when the function ends; ` +
+        "store an ID to refer to it, or use copy(value) if you want two");
+    }
+    return first.result;
+  }
+
+  /** Returns a copy with sealed parts, and without undefined properties. @param {any} content @param {Place} place @param {DraftNode} [node] whose content it is */
+  #copy(content, place, node) {
+    if (place.depth > MAX_DEPTH) throw tooDeep(place);
+    const copy = shallowCopy(content), keys = Array.isArray(copy) ? undefined : Object.keys(copy), { length } = keys ?? copy, depth = place.depth + 1;
+    for (let i = 0; i < length; i++) {
+      const key = keys ? keys[i] : i, part = copy[key];
+      if (key === "__proto__") throw new TypeError(`${pathOf(place)} has the forbidden key "__proto__"`);
+      if (typeof part === "object" && part) {
+        if (!node) copy[key] = this.#sealAdded(part, { parent: place, key, depth, result: undefined });
+        else if (part instanceof DraftNode || part instanceof Added) copy[key] = this.#sealSlot(part, { parent: place, key, depth, result: undefined });
+      } else if (part === undefined) {
+        if (!keys) throw new TypeError(`${pathOf(place)}${step(key)} is undefined, which JSON cannot hold`);
+        delete copy[key];
+      } else if (!isPrimitive(part)) {
+        checkJSON(part, pathOf(place) + step(key));
+      }
+    }
+    return copy;
+  }
+}
+
+/** @param {Place} place */
+const tooDeep = (place) => new TypeError(`${pathOf(place)} is nested too deeply, or contains itself`);
+
+/** Throws if a sealed object has moved too deep. @param {object} object @param {Place} place */
+function checkDepth(object, place, depth = place.depth) {
+  if (depth > MAX_DEPTH) throw tooDeep(place);
+  forEachObject(object, (part) => checkDepth(part, place, depth + 1));
+}
