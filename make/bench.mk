@@ -7,8 +7,11 @@ bench-js: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compa
 	node $(JS)/bench/echo.js 1 1
 	node $(JS)/bench/echo.js 100 8
 
-bench-rooms: $(if $(DURABLE),,bench-rooms-plain) ## run the next two; with DURABLE, only the second: make bench-rooms DURABLE="--rows 4x1MB"
+bench-rooms: $(if $(DURABLE),,bench-rooms-state bench-rooms-plain) ## run the next three; with DURABLE, only the last: make bench-rooms DURABLE="--rows 4x1MB"
 	@$(MAKE) bench-rooms-durable
+
+bench-rooms-state: $(JS_TOOLS) ## compare the CPU time and memory of typed rooms with earlier releases: make bench-rooms-state STATE="sort lobby"
+	node $(JS)/bench/state/main.js $(STATE)
 
 bench-rooms-plain: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare typed rooms with plain handlers and Colyseus
 	node $(JS)/bench/rooms.js

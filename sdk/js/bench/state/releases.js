@@ -1,0 +1,48 @@
+// Provides the source of each release that the benchmark compares.
+
+import { execFileSync } from "node:child_process";
+import { mkdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { build } from "esbuild";
+
+/** `root` has the layout of the repository, and `lobby` is a module that exports its starter's rooms. @typedef {{ root: string, lobby: string }} Source */
+
+const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const STARTER = "cmd/trunkline/starter/templates/four-in-a-row/server";
+
+export const RELEASES = [{ name: "this tree", commit: "" }, { name: "0.7.0", commit: "414f93e5" }, { name: "0.6.0", commit: "2b01da55" }];
+
+/** Returns the URL of a module of a release's SDK. @param {string} root @param {string} file */
+export const urlOf = (root, file) => pathToFileURL(join(root, "sdk/js", file)).href;
+
+/** Extracts a commit, or uses the working tree for "". @param {string} commit @param {string} directory is created @returns {Promise<Source>} */
+export async function prepare(commit, directory) {
+  mkdirSync(directory);
+  const root = commit ? extract(commit, directory) : ROOT, lobby = join(directory, "starter.mjs");
+  await build({
+    entryPoints: [join(root, STARTER, "rooms.ts")], outfile: lobby, bundle: true, platform: "node", format: "esm", target: "node20",
+    nodePaths: [join(ROOT, "sdk/js/node_modules")],
+    plugins: [{
+      name: "sdk",
+      setup: (bundler) => bundler.onResolve({ filter: /^@trunkline\/rooms$/ }, () => ({ path: urlOf(root, "rooms/server/rooms.js"), external: true })),
+    }],
+  });
+  return { root, lobby };
+}
+
+/** @param {string} commit @param {string} root */
+function extract(commit, root) {
+  const archive = join(root, "source.tar"), modules = join(root, "node_modules");
+  try {
+    execFileSync("git", ["-C", ROOT, "archive", "-o", archive, commit, "sdk/js/backend", "sdk/js/rooms", STARTER]);
+  } catch (cause) {
+    throw new Error(`find commit ${commit}: the benchmark needs a full git clone`, { cause });
+  }
+  execFileSync("tar", ["-xf", archive, "-C", root]);
+
+  mkdirSync(join(modules, "@trunkline"), { recursive: true });
+  symlinkSync(join(root, "sdk/js/backend"), join(modules, "@trunkline/backend"));
+  symlinkSync(join(ROOT, "sdk/js/node_modules/immer"), join(modules, "immer"));
+  return root;
+}
