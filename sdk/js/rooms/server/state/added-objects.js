@@ -7,8 +7,8 @@
 
 import { isContainer } from "../../shared/json.js";
 import { nodeOf } from "./draft-node.js";
-import { hidePrototype, showPrototype } from "./prototype-pollution.js";
-import { forEachObject, isShallowEqual, reset, shallowCopy } from "./shallow.js";
+import { hidePrototype } from "./prototype-pollution.js";
+import { commonPrefix, forEachObject, isShallowEqual, reset, shallowCopy } from "./shallow.js";
 import { TrackedObject, trackedOf } from "./tracked-object.js";
 /** @import { Draft } from "./draft.js" */
 
@@ -20,6 +20,8 @@ import { TrackedObject, trackedOf } from "./tracked-object.js";
  * itself, if that has at most MAX_FIELDS fields.
  */
 const SCAN_BUDGET = 2000, FREE_SCANS = 4, SCAN_PER_READ = 2, MAX_FIELDS = 32;
+/** Hiding `__proto__` makes an object slow. On later objects, a write through that key is still undone, and fails the function. */
+const MAX_HIDDEN = 100;
 
 const REMEDY = "assign copy(value) instead";
 export const UNDONE = "is an object that an earlier function added to a state and changed. It counts as a constant, so those changes were undone; " +
@@ -43,6 +45,7 @@ export class AddedObjects {
   /** The number of values in `#held`. */
   #size = 0;
   #budget = SCAN_BUDGET;
+  #hidden = 0;
   /** @type {Map<unknown, object> | undefined} */
   #standIns;
   /** What was in another room's objects when this function got stand-ins for them. @type {{ object: object, content: object, path: Path }[]} */
@@ -69,7 +72,13 @@ export class AddedObjects {
 
   /** Reports whether the object's changes are this function's. @param {TrackedObject} tracked */
   owns({ holders, readers }) {
-    return holders.includes(this) && (!this.#hasAwaited || !readers.length || readers.includes(this));
+    return (holders === this.#alone || holders.includes(this)) && (!this.#hasAwaited || !readers.length || readers.includes(this));
+  }
+
+  /** Returns the record of an object that needs no `add`. @param {object} value */
+  find(value) {
+    const tracked = trackedOf(this.resolve(value));
+    return tracked && !tracked.parkedBy && this.owns(tracked) ? tracked : undefined;
   }
 
   /**
@@ -78,8 +87,9 @@ export class AddedObjects {
    * @param {object} [replaced] the added object that it replaces. `log = [...log, x]` need not look at the old items again
    */
   add(object, path, replaced) {
-    const known = replaced && !this.#standIns && !this.#hasAwaited ? trackedOf(replaced)?.original : undefined;
-    return this.#track(object, path, false, known);
+    const old = Array.isArray(replaced) && !this.#standIns && !this.#hasAwaited ? trackedOf(replaced) : undefined;
+    if (old && old.original.length > MAX_FIELDS && !old.isConstant) this.#park(old);
+    return this.#track(object, path, false, old && Array.isArray(object) ? commonPrefix(object, old.original) : 0);
   }
 
   /** Adds an object that the function goes on to use as it is, so that a stand-in would not help. @param {object} object @param {Path} path */
@@ -134,7 +144,7 @@ export class AddedObjects {
         this.#draft.warn("await", `${tracked.path?.()} is a shared object that changed during an async function. Other code could see that, ` +
           `and the object is now restored; ${REMEDY}`);
       }
-      this.#release(tracked);
+      tracked.removeHolder(this);
       if (isOwn && hasSucceeded && !tracked.isConstant) tracked.keepChanges();
       else if (isOwn) tracked.restore();
     }
@@ -145,14 +155,16 @@ export class AddedObjects {
     for (const tracked of this.#held) if (!tracked.holders.length) tracked.restore();
   }
 
-  /** @param {any} value @param {Path} path @param {boolean} isInStandIn @param {any} [known] has tracked objects at some of the same keys @returns {any} */
-  #track(value, path, isInStandIn, known) {
+  /** @param {any} value @param {Path} path @param {boolean} isInStandIn @param {number} [start] the items before it are tracked @returns {any} */
+  #track(value, path, isInStandIn, start = 0) {
+    let object = this.resolve(value);
+    const tracked = trackedOf(object);
+    if (tracked?.parkedBy === this) this.#unpark(tracked);
+    if (tracked && this.owns(tracked)) return object;
     const node = nodeOf(value);
-    if (node?.draft === this.#draft) return value;
-    let object = this.resolve(value), tracked = trackedOf(object);
-    if (tracked && this.owns(tracked) || !isContainer(object)) return object;
+    if (node?.draft === this.#draft || !isContainer(object)) return object;
 
-    if (tracked?.holders.includes(this)) this.#release(tracked); // another room has read it since this function awaited
+    if (tracked?.holders.includes(this)) tracked.removeHolder(this); // another room has read it since this function awaited
     if (tracked && !this.isOver) tracked.isConstant = true;
     const isTaken = tracked?.holders.length && (isInStandIn || tracked.hasDeepChanges());
     if (isTaken && !this.#hasAwaited && !this.isOver) this.#foreign.push({ object, content: shallowCopy(object), path });
@@ -163,17 +175,19 @@ export class AddedObjects {
       this.#hold(tracked ?? new TrackedObject(object), path);
     }
 
-    const keys = Array.isArray(object) ? undefined : Object.keys(object), { length } = keys ?? object;
-    this.#size += length;
-    for (let i = 0; i < length; i++) {
-      const key = keys ? keys[i] : i, part = object[key];
-      if (known && part === known[key]) continue;
-      this.#budget += FREE_SCANS;
-      const replacement = typeof part === "object" && part ? this.#track(part, path, object !== value) : part;
-      if (Object.is(replacement, part)) continue;
+    return this.#trackParts(value, object, path, start);
+  }
+
+  /** @param {object} value @param {any} object `value` or its stand-in @param {Path} path @param {number} start */
+  #trackParts(value, object, path, start) {
+    const size = forEachObject(object, (part, key) => {
+      const replacement = this.#track(part, path, object !== value);
+      if (replacement === part) return;
       if (Object.isFrozen(object)) object = this.#substitute(value, object, path);
       object[key] = replacement;
-    }
+    }, start);
+    this.#size += size;
+    this.#budget += FREE_SCANS * (size - start);
     return object;
   }
 
@@ -195,15 +209,28 @@ export class AddedObjects {
 
   /** @param {TrackedObject} tracked */
   #markAsRead(tracked) {
-    if (!tracked.readers.length) hidePrototype(tracked.object);
+    if (!tracked.hidesPrototype && this.#hidden++ < MAX_HIDDEN) {
+      hidePrototype(tracked.object);
+      tracked.hidesPrototype = true;
+    }
     if (!tracked.readers.includes(this)) tracked.readers = tracked.readers.length ? [...tracked.readers, this] : this.#alone;
   }
 
+  /** Lets a replaced array be collected, since a loop may create thousands. If it is a constant, its next use settles it. @param {TrackedObject} tracked */
+  #park(tracked) {
+    const index = this.#held.lastIndexOf(tracked);
+    if (index < 0) return;
+    this.#held.splice(index, 1);
+    if (index < this.#readCount) this.#readCount--;
+    this.#size -= tracked.original.length;
+    tracked.parkedBy = this;
+    tracked.showPrototype();
+  }
+
   /** @param {TrackedObject} tracked */
-  #release(tracked) {
-    const wasRead = tracked.readers.length;
-    tracked.removeHolder(this);
-    if (wasRead && !tracked.readers.length) showPrototype(tracked.object);
+  #unpark(tracked) {
+    tracked.parkedBy = undefined;
+    this.#held.push(tracked);
   }
 
   /** @param {object} value @param {object} content @param {Path} path */

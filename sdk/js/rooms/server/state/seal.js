@@ -3,6 +3,7 @@
 import { checkJSON, isContainer, step } from "../../shared/json.js";
 import { Added, DraftNode, nodeOf } from "./draft-node.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
+import { trackedOf } from "./tracked-object.js";
 /** @import { Draft } from "./draft.js" */
 
 /** The position of an object in the new state, and the object once it is sealed. @typedef {{ parent?: Place, key: string | number, depth: number, result?: object }} Place */
@@ -16,6 +17,8 @@ export const isPrimitive = (value) => typeof value === "string" || typeof value 
 
 /** @param {Place} place @returns {string} */
 const pathOf = ({ parent, key }) => parent ? pathOf(parent) + step(key) : String(key);
+/** @param {Place} place */
+const pathTo = (place) => () => pathOf(place);
 
 /** @param {unknown} state @returns {asserts state is object} */
 function checkRoot(state) {
@@ -33,8 +36,6 @@ export class Sealer {
   /** The paths of the first few frozen objects that were added. @type {string[]} */
   frozenPaths = [];
   #draft;
-  /** The places of the added objects. A node holds its own, which is faster. @type {Map<object, Place>} */
-  #places = new Map();
 
   /** @param {Draft} draft */
   constructor(draft) {
@@ -66,14 +67,19 @@ export class Sealer {
 
   /** @param {object} value @param {Place} place @returns {object} */
   #sealAdded(value, place) {
-    const node = nodeOf(value);
-    if (node?.draft === this.#draft) return this.#sealNode(node, place);
+    const { added } = this.#draft;
+    let tracked = added.find(value);
+    if (!tracked) {
+      const node = nodeOf(value);
+      if (node?.draft === this.#draft) return this.#sealNode(node, place);
+      tracked = trackedOf(added.add(value, pathTo(place)));
+    }
 
-    const object = this.#draft.added.add(value, () => pathOf(place)), first = this.#places.get(object);
-    if (first) return this.#sealAgain(first, place, Object.isFrozen(object));
-    if (!isContainer(object)) return checkJSON(object, pathOf(place));
+    const object = tracked?.object ?? value;
+    if (!tracked || !isContainer(object)) return checkJSON(object, pathOf(place));
+    if (tracked.place) return this.#sealAgain(tracked.place, place, Object.isFrozen(object));
     if (this.frozenPaths.length < MAX_FROZEN_PATHS && Object.isFrozen(object)) this.frozenPaths.push(pathOf(place));
-    this.#places.set(object, place);
+    tracked.place = place;
     return place.result = Object.freeze(this.#copy(object, place));
   }
 

@@ -8,17 +8,19 @@ export function shallowCopy(object) {
   return Object.getPrototypeOf(object) ? { ...object } : Object.assign(Object.create(null), object);
 }
 
+/** Returns how many items at the start of two arrays are the same. @param {unknown[]} a @param {unknown[]} b */
+export function commonPrefix(a, b) {
+  const items = thaw(a), others = thaw(b), end = Math.min(a.length, b.length);
+  let i = 0;
+  while (i < end && (items[i] === others[i] || Object.is(items[i], others[i]))) i++;
+  return i;
+}
+
 /** @param {any} a @param {any} b */
 export function isShallowEqual(a, b) {
-  if (Array.isArray(a)) {
-    if (a.length !== b.length) return false;
-    const others = thaw(b);
-    for (let i = 0; i < a.length; i++) if (a[i] !== others[i] && !Object.is(a[i], others[i])) return false;
-    return true;
-  }
-  const keys = Object.keys(a);
-  for (const key of keys) if (!Object.is(a[key], b[key])) return false;
-  const others = Object.keys(b);
+  if (Array.isArray(a)) return a.length === b.length && commonPrefix(a, b) === a.length;
+  for (const key in a) if (!Object.is(a[key], b[key])) return false;
+  const keys = Object.keys(a), others = Object.keys(b);
   return keys.length === others.length && keys.every((key, i) => key === others[i]);
 }
 
@@ -39,13 +41,21 @@ export function reset(object, original) {
 
 /**
  * Calls `visit` for each object that is directly in a container, and returns the number of its values.
- * @param {any} container @param {(part: any, key: any) => void} visit @returns {number}
+ * @param {any} container @param {(part: any, key: any) => void} visit @param {number} [start] an array's first index @returns {number}
  */
-export function forEachObject(container, visit) {
-  const keys = Array.isArray(container) ? undefined : Object.keys(container), { length } = keys ?? container;
-  for (let i = 0; i < length; i++) {
-    const key = keys ? keys[i] : i, part = container[key];
-    if (typeof part === "object" && part) visit(part, key);
+export function forEachObject(container, visit, start = 0) {
+  let size = start;
+  if (Array.isArray(container)) {
+    for (; size < container.length; size++) {
+      const part = container[size];
+      if (typeof part === "object" && part) visit(part, size);
+    }
+    return size;
   }
-  return length;
+  for (const key in container) { // unlike Object.keys, it allocates nothing
+    const part = container[key];
+    if (typeof part === "object" && part && Object.hasOwn(container, key)) visit(part, key);
+    size++;
+  }
+  return size;
 }

@@ -1,13 +1,48 @@
+import { showPrototype } from "./prototype-pollution.js";
 import { forEachObject, isShallowEqual, reset, shallowCopy } from "./shallow.js";
 /** @import { AddedObjects } from "./added-objects.js" */
+/** @import { Place } from "./seal.js" */
 
-/** @type {WeakMap<object, TrackedObject>} */
-const tracked = new WeakMap();
+/** A base class whose subclasses add their fields to an existing object. */
+class Existing {
+  /** @param {object} object */
+  constructor(object) {
+    return object;
+  }
+}
+
+/** Attaches a TrackedObject to its object as a private field. No other code can see that, and it costs a tenth of an entry in a WeakMap. */
+class Tag extends Existing {
+  /** @type {WeakMap<object, TrackedObject>} */
+  static #ofInextensible = new WeakMap();
+  #tracked;
+
+  /** @param {TrackedObject} tracked */
+  constructor(tracked) {
+    super(tracked.object);
+    this.#tracked = tracked;
+  }
+
+  /** @param {TrackedObject} tracked */
+  static attach(tracked) {
+    return Object.isExtensible(tracked.object) ? new Tag(tracked) : Tag.#ofInextensible.set(tracked.object, tracked);
+  }
+
+  /** @param {object} object */
+  static of(object) {
+    return #tracked in object ? object.#tracked : Object.isExtensible(object) ? undefined : Tag.#ofInextensible.get(object);
+  }
+}
+
 /** @type {readonly AddedObjects[]} */
 const NOBODY = [];
 
 /** Returns the record of an object that a function of any room has added to its state. @param {object} object */
-export const trackedOf = (object) => tracked.get(object);
+export function trackedOf(object) {
+  const tracked = Tag.of(object);
+  if (tracked?.parkedBy?.isOver) tracked.settle();
+  return tracked;
+}
 
 /** One level of an object that a function has added to its state, with what it takes to undo functions' writes to it. */
 export class TrackedObject {
@@ -19,6 +54,12 @@ export class TrackedObject {
   readers = NOBODY;
   /** Where a holder has added it. @type {(() => string) | undefined} */
   path;
+  /** A holder that no longer lists it, and so will not release it. @type {AddedObjects | undefined} */
+  parkedBy;
+  hidesPrototype = false;
+  /** Where the Sealer has met it. @type {Place | undefined} */
+  place;
+  #prototype;
   /** The content that its first function has left in it, if that differs from `original`. @type {any} */
   #finished;
 
@@ -27,7 +68,8 @@ export class TrackedObject {
     this.object = object;
     /** The content before any function wrote to it. */
     this.original = shallowCopy(object);
-    tracked.set(object, this);
+    this.#prototype = Object.getPrototypeOf(object);
+    Tag.attach(this);
   }
 
   get isChanged() {
@@ -41,7 +83,7 @@ export class TrackedObject {
     for (const each of all) {
       if (each.isChanged) return true;
       forEachObject(each.object, (part) => {
-        const known = tracked.get(part);
+        const known = trackedOf(part);
         if (known?.holders.length) all.add(known);
       });
     }
@@ -62,7 +104,23 @@ export class TrackedObject {
   removeHolder(holder) {
     this.holders = without(this.holders, holder);
     this.readers = without(this.readers, holder);
+    this.place = undefined;
     if (!this.holders.length) this.path = undefined;
+    if (this.readers.length) return;
+    this.showPrototype();
+    if (Object.getPrototypeOf(this.object) !== this.#prototype) Reflect.setPrototypeOf(this.object, this.#prototype);
+  }
+
+  showPrototype() {
+    if (this.hidesPrototype) showPrototype(this.object);
+    this.hidesPrototype = false;
+  }
+
+  /** Does what the holder that parked it would have done at its end. */
+  settle() {
+    if (this.parkedBy) this.removeHolder(this.parkedBy);
+    this.parkedBy = undefined;
+    if (!this.holders.length) this.keepChanges();
   }
 
   /** Leaves a function's writes in the object, until another function uses it. */
