@@ -245,3 +245,80 @@ test("a loop over a new list neither scans it at every step nor changes its iden
   });
   assert.ok(scans < 100, `${scans} scans`);
 });
+
+// An object that a function has added keeps its contents for code that gets it later.
+test("a finished object keeps its contents, and a failed function's is restored", async () => {
+  const room = loadAlone(Game), orders = [];
+  const buy = (end) => room.run(({ state }) => {
+    orders.push(state.order = { items: [] });
+    state.order.items.push("sword");
+    state.order.isPaid = true;
+    return end?.();
+  });
+  await buy();
+  await room.run(({ state }) => void state.order.items.push("shield"));
+  await buy(() => refuse("no"));
+  assert.deepEqual([orders, room.warnings], [[{ items: ["sword"], isPaid: true }, { items: [] }], []]);
+});
+
+test("a write through a variable reaches no other room through a spread constant", async () => {
+  const NEW_PLAYER = { hand: [], stats: { wins: 0 } }, rooms = [0, 1, 2].map(() => loadAlone(Game));
+  for (const [i, room] of rooms.entries()) {
+    await room.run(({ state }) => {
+      const player = state.player = { ...NEW_PLAYER };
+      player.hand.push(i);
+      player.stats.wins++;
+    });
+    assert.deepEqual(room.state.player, { hand: [i], stats: { wins: 1 } });
+  }
+  assert.deepEqual(NEW_PLAYER, { hand: [], stats: { wins: 0 } });
+  assert.match(rooms[1].warnings.join(), /state\.player is an object that an earlier function added .* undone/);
+});
+
+test("a copy, an initial state and a migration lack the writes of a constant's first use", async () => {
+  for (const use of [
+    (EMPTY) => loadAlone(class extends Room { state = { hand: EMPTY }; }),
+    (EMPTY) => loadAlone(class extends Room { migrate() { return { hand: EMPTY }; } }, { saved: Buffer.from("old") }),
+    async (EMPTY) => {
+      const room = loadAlone(Game);
+      await room.run(({ state }) => void (state.hand = copy(EMPTY)));
+      return room;
+    },
+  ]) {
+    const EMPTY = [];
+    await loadAlone(Game).run(({ state }) => (state.hand = EMPTY, state.hand.push("ace")));
+    assert.deepEqual((await use(EMPTY)).state.hand, []);
+  }
+});
+
+test("a long constant that was replaced in the state is still protected", async () => {
+  for (const isPutBack of [false, true]) {
+    const newDeck = () => Array.from({ length: 52 }, (_, i) => i), DECK = newDeck();
+    for (let i = 0; i < 3; i++) {
+      const room = loadAlone(Game);
+      await room.run(({ state }) => {
+        const deck = state.deck = DECK;
+        state.top = deck.pop();
+        state.deck = [];
+        state.next = deck.pop();
+        if (isPutBack) state.rest = deck;
+      });
+      assert.deepEqual([room.state.top, room.state.next, room.state.rest?.length], [51, 50, isPutBack ? 50 : undefined]);
+    }
+    assert.deepEqual(DECK, newDeck());
+  }
+});
+
+test("the key __proto__ is harmless in a function that adds thousands of objects", async () => {
+  const CELLS = Array.from({ length: 2000 }, () => ({})), room = loadAlone(Game), before = describeBuiltins();
+  await assert.rejects(room.run(({ state }) => (state.cells = CELLS, state.cells.at(-1)["__proto__"].life = 1)), /went to the built-in/);
+  await assert.rejects(room.run(({ state }) => void (state.cells = CELLS, state.cells.at(-1)["__proto__"] = { life: 1 })), /state\.cells\[1999\]/);
+  assert.deepEqual([CELLS.at(-1).life, describeBuiltins()], [undefined, before]);
+});
+
+test("a library that a function loads may add getters to a built-in prototype", async (t) => {
+  t.after(() => delete String.prototype.shout);
+  const room = loadAlone(Game), load = () => String.prototype.__defineGetter__("shout", function () { return `${this}!`; });
+  assert.deepEqual(await room.run(async () => (await load(), "hi".shout)), { value: "hi!" });
+  assert.deepEqual(await room.run(() => "again".shout), { value: "again!" });
+});
