@@ -1,7 +1,7 @@
 // Checks that a value survives a round trip through JSON unchanged.
 
 /** The nesting limit. It also stops the traversal of a cyclic value. */
-const MAX_DEPTH = 100;
+export const MAX_DEPTH = 100;
 
 /** @param {any} value @returns {value is Record<string, any>} */
 export function isRecord(value) {
@@ -17,7 +17,7 @@ export const isContainer = (value) => Array.isArray(value) || isRecord(value);
 export const thaw = (array) => Object.isFrozen(array) ? Array.from(array) : array;
 
 /** @param {unknown} value */
-const isPrimitive = (value) => value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
+export const isPrimitive = (value) => value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
 
 /** @param {any} value */
 function describe(value) {

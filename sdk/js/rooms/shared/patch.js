@@ -1,4 +1,4 @@
-// Computes and applies the patches between two views. Immer's own patches describe the state, and would reveal what a user's view hides.
+// Computes and applies the patches between two views. Patches of the state would reveal what a user's view hides.
 
 import { isRecord, thaw } from "./json.js";
 
@@ -7,6 +7,10 @@ import { isRecord, thaw } from "./json.js";
  * A patch deletes a property, sets a value, or replaces a range of an array.
  * @typedef {[path: Path] | [path: Path, value: unknown] | [path: Path, start: number, count: number, items: unknown[]]} Patch
  */
+/** @typedef {[start: number, count: number, items: unknown[]]} Splice */
+
+/** Each splice, and each search that finds none, costs a pass over the list. These limits keep a comparison linear. */
+const MAX_SPLICES = 64, MAX_MISSES = 4;
 
 /** @param {Record<string, unknown>} record @param {string} key */
 const own = (record, key) => Object.hasOwn(record, key) ? record[key] : undefined;
@@ -20,61 +24,87 @@ function isEqual(a, b) {
   return keys.length === Object.keys(b).length && keys.every((key) => Object.hasOwn(b, key) && isEqual(a[key], b[key]));
 }
 
-/** Returns the patches that turn one value into another. Parts that both share cost nothing. @param {unknown} before @param {unknown} after */
-export function diff(before, after) {
-  /** @type {Patch[]} */
+/**
+ * Returns the patches that turn one value into another. Parts that both share cost nothing.
+ * @template [Substitute=never]
+ * @param {unknown} before @param {unknown} after @param {Path} [path] begins each patch's path
+ * @param {(before: unknown, after: unknown, path: Path) => Substitute | undefined} [intercept] may return a substitute for the patches of a nested object or array
+ * @returns {(Patch | Substitute)[]}
+ */
+export function diff(before, after, path = [], intercept) {
+  /** @type {(Patch | Substitute)[]} */
   const patches = [];
-  diffValues(before, after, [], patches);
+  diffValues(before, after, path, { patches, intercept });
   return patches;
 }
 
-/** @param {unknown} a @param {unknown} b @param {Path} path @param {Patch[]} patches */
-function diffValues(a, b, path, patches) {
-  if (a === b) return;
-  if (Array.isArray(a) && Array.isArray(b)) diffArrays(thaw(a), thaw(b), path, patches);
-  else if (isRecord(a) && isRecord(b)) diffRecords(a, b, path, patches);
-  else patches.push(b === undefined ? [path] : [path, b]);
+/** @typedef {{ patches: unknown[], intercept?: (before: unknown, after: unknown, path: Path) => unknown }} Output */
+
+/** @param {unknown} a @param {unknown} b @param {Path} path @param {Output} output */
+function diffNested(a, b, path, output) {
+  const substitute = typeof b === "object" && output.intercept?.(a, b, path);
+  if (substitute) output.patches.push(substitute);
+  else diffValues(a, b, path, output);
 }
 
-/** @param {Record<string, unknown>} a @param {Record<string, unknown>} b @param {Path} path @param {Patch[]} patches */
-function diffRecords(a, b, path, patches) {
+/** @param {unknown} a @param {unknown} b @param {Path} path @param {Output} output */
+function diffValues(a, b, path, output) {
+  if (a === b) return;
+  if (Array.isArray(a) && Array.isArray(b)) diffArrays(thaw(a), thaw(b), path, output);
+  else if (isRecord(a) && isRecord(b)) diffRecords(a, b, path, output);
+  else output.patches.push(b === undefined ? [path] : [path, b]);
+}
+
+/** @param {Record<string, unknown>} a @param {Record<string, unknown>} b @param {Path} path @param {Output} output */
+function diffRecords(a, b, path, output) {
   for (const key of Object.keys(a)) {
-    if (a[key] !== undefined && !Object.hasOwn(b, key)) patches.push([[...path, key]]);
+    if (a[key] !== undefined && !Object.hasOwn(b, key)) output.patches.push([[...path, key]]);
   }
   for (const key of Object.keys(b)) {
     const old = own(a, key);
-    if (old !== b[key]) diffValues(old, b[key], [...path, key], patches);
+    if (old !== b[key]) diffNested(old, b[key], [...path, key], output);
   }
 }
 
-/** @param {unknown[]} whole @param {unknown[]} b @param {Path} path @param {Patch[]} patches */
-function diffArrays(whole, b, path, patches) {
-  const shift = findShift(whole, b), a = shift ? apply(whole, [[], ...shift]) : whole;
-  if (shift) patches.push([path, ...shift]);
+/** @param {unknown[]} whole @param {unknown[]} b @param {Path} path @param {Output} output */
+function diffArrays(whole, b, path, output) {
+  const a = realign(whole, b, path, output);
 
   // Skip the equal items at the end if the lengths differ. Compare the earlier items in pairs, and add or remove the rest with one splice.
   let paired = Math.min(a.length, b.length);
   const growth = b.length - a.length;
   while (growth && paired && isEqual(a[paired - 1 + Math.max(-growth, 0)], b[paired - 1 + Math.max(growth, 0)])) paired--;
   for (let i = 0; i < paired; i++) {
-    if (a[i] !== b[i]) diffValues(a[i], b[i], [...path, i], patches);
+    if (a[i] !== b[i]) diffNested(a[i], b[i], [...path, i], output);
   }
-  if (growth) patches.push([path, paired, Math.max(-growth, 0), b.slice(paired, paired + Math.max(growth, 0))]);
+  if (growth) output.patches.push([path, paired, Math.max(-growth, 0), b.slice(paired, paired + Math.max(growth, 0))]);
 }
 
 /**
- * Returns the splice that realigns two lists at their first difference, as after an item has moved. Comparing them in pairs would patch
- * every later item.
- * @param {unknown[]} a @param {unknown[]} b @returns {[start: number, count: number, items: unknown[]] | undefined}
+ * Adds the splices that line up two lists again after items were removed, inserted or moved, and returns `a` with them applied. Comparing
+ * the lists in pairs would patch every later item.
+ * @param {unknown[]} a @param {unknown[]} b @param {Path} path @param {Output} output
  */
-function findShift(a, b) {
-  let at = 0;
-  while (at < a.length && a[at] === b[at]) at++;
+function realign(a, b, path, output) {
+  for (let at = 0, splices = 0, misses = 0; at < a.length && at < b.length && splices < MAX_SPLICES && misses < MAX_MISSES; at++) {
+    if (a[at] === b[at]) continue;
+    const shift = findShift(a, b, at) ?? (splices || misses ? undefined : findDropped(a, b));
+    if (shift) {
+      output.patches.push([path, ...shift]);
+      a = apply(a, [[], ...shift]);
+      splices++;
+    } else {
+      misses++;
+    }
+  }
+  return a;
+}
+
+/** Returns the splice that realigns two lists at a difference. @param {unknown[]} a @param {unknown[]} b @param {number} at @returns {Splice | undefined} */
+function findShift(a, b, at) {
   const removed = distance(b, a, at), inserted = distance(a, b, at);
   if (inserted < removed) return [at, 0, b.slice(at, at + inserted)];
-  if (removed < Infinity) return [at, removed, []];
-  const dropped = countDropped(a, b);
-  return dropped ? [0, dropped, []] : undefined;
+  return removed < Infinity ? [at, removed, []] : undefined;
 }
 
 /**
@@ -88,12 +118,12 @@ function distance(list, other, at) {
 }
 
 /**
- * Returns how many entries the old list `a` has lost at its front, as a chat does, if `b` begins with the rest. Otherwise it returns 0.
- * @param {unknown[]} a @param {unknown[]} b
+ * Returns the splice that removes the entries that the old list `a` has lost at its front, as a chat does, if `b` begins with the rest.
+ * @param {unknown[]} a @param {unknown[]} b @returns {Splice | undefined}
  */
-function countDropped(a, b) {
+function findDropped(a, b) {
   const start = a.indexOf(b[0]);
-  return start > 0 && a.every((item, i) => i < start || item === b[i - start]) ? start : 0;
+  return start > 0 && a.every((item, i) => i < start || item === b[i - start]) ? [0, start, []] : undefined;
 }
 
 /**

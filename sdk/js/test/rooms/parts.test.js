@@ -51,6 +51,15 @@ test("moving an item of a large list is a small patch", () => {
   }
 });
 
+test("removing or inserting distant items is one patch each, also after an edited item", () => {
+  const items = Array.from({ length: 1000 }, (_, id) => ({ id }));
+  const filtered = items.filter(({ id }) => id % 100 !== 50).with(3, { id: -1 });
+  for (const [before, after] of [[items, filtered], [filtered, items]]) {
+    const patches = diff(before, after);
+    assert.deepEqual([patches.reduce((value, patch) => apply(value, patch), before), patches.length], [after, 11]);
+  }
+});
+
 test("swapping distant cells leaves those between them alone", () => {
   const swap = (list, i, j) => list.with(i, list[j]).with(j, list[i]);
   const board = Array(1000).fill(null).with(5, { piece: "rook" }), items = board.map((_, id) => ({ id }));

@@ -1,11 +1,12 @@
 import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../../shared/errors.js";
-import { checkJSON, copyJSON } from "../../shared/json.js";
+import { copyJSON } from "../../shared/json.js";
 import { Alarm } from "./alarm.js";
 import { askRoom } from "./ask.js";
 import { BuiltinWatch } from "../state/prototype-pollution.js";
 import { storeOnceCreated } from "../calls/first-incarnation.js";
 import { Presence } from "./presence.js";
+import { checkView } from "../views/check.js";
 import { Publisher, checkEvents } from "../views/publisher.js";
 import { RoomRecord } from "../storage/record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
@@ -266,7 +267,7 @@ export class Host {
     const invocation = { name: "view", caller: viewer, access: "read" };
     const run = new Run(this.context, snapshot, invocation);
     try {
-      const view = run.enter(() => checkJSON(this.instance.object.view?.(), "view", before)) ?? null;
+      const view = run.enter(() => checkView(this.instance.object.view?.(), before)) ?? null;
       return { view, isPersonal: run.hasReadCaller };
     } catch (error) {
       throw new FunctionError(this.kind.name, invocation, error);

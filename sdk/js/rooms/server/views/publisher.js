@@ -1,6 +1,8 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { WINDOW } from "../../shared/protocol.js";
+import { Events, onlineSetOf } from "./events.js";
 import { OptimisticUpdates } from "./optimistic.js";
+import { Sender, fieldsOf } from "./sender.js";
 import { Views } from "./views.js";
 /** @import { Room, Session } from "@trunkline/backend" */
 /** @import { Down, Reply } from "../../shared/protocol.js" */
@@ -20,11 +22,11 @@ import { Views } from "./views.js";
 /** Events and replies that reveal nothing uncommitted. @typedef {Pick<Change, "events" | "session" | "replies">} Notice */
 /**
  * What the Publisher remembers of a page that has sent a sync: its current view, and the answers that it has yet to get.
- * @typedef {object} Seat
+ * @typedef {object} Subscriber
  * @property {unknown} [view] the view that the page currently has
  * @property {Snapshot} [snapshot] what that view shows
  * @property {boolean} [viewFailed] whether the page was told that its view throws
- * @property {Down} owed the answers that the page gets with its next view
+ * @property {Down} [owed] the answers that the page gets with its next view
  */
 /**
  * @typedef {object} Source
@@ -38,6 +40,8 @@ const RETRY_MS = 1000;
 const MAX_REPLIES = 256 << 10;
 /** This many replies are within MAX_REPLIES, or close enough, whatever their size. */
 const FEW_REPLIES = 8;
+
+const DELETED = fieldsOf({ deleted: true }), VIEW_WORKS = fieldsOf({ viewFailed: false });
 
 /** The default of the backend's option `maxMessage`. */
 const MAX_MESSAGE = 15 << 20;
@@ -59,8 +63,8 @@ export class Publisher {
   #identity;
   #source;
   #optimistic;
-  /** @type {WeakMap<Session, Seat>} */
-  #seats = new WeakMap();
+  /** @type {WeakMap<Session, Subscriber>} */
+  #subscribers = new WeakMap();
   /** The changes that the next flush sends. @type {Change[]} */
   #due = [];
   /** The newest snapshot that pages may see. */
@@ -104,9 +108,9 @@ export class Publisher {
 
   /** Computes a session's view again, because it may have resumed with another token. @param {Session} session */
   refresh(session) {
-    const seat = this.#seats.get(session);
-    if (!seat?.snapshot) return;
-    seat.snapshot = undefined;
+    const subscriber = this.#subscribers.get(session);
+    if (!subscriber?.snapshot) return;
+    subscriber.snapshot = undefined;
     this.#sendEarly([{}]);
   }
 
@@ -138,34 +142,35 @@ export class Publisher {
     const changes = this.#due.splice(0), snapshot = changes.at(-1)?.snapshot;
     if (!snapshot) return;
     for (const change of changes) this.#owe(change);
-    this.#source.watch(() => this.#show(snapshot, changes.filter(({ events }) => events?.length)));
+    this.#source.watch(() => this.#show(snapshot, changes));
   }
 
   /** @param {Change} change */
   #owe({ session, sync, replies = [] }) {
     if (!session) return;
-    if (sync !== undefined) return void this.#seats.set(session, { owed: { sync, ...this.#identity, replies } });
-    const owed = this.#seats.get(session)?.owed; // a page without a seat gets its replies with its sync
-    if (!owed) return;
+    if (sync !== undefined) return void this.#subscribers.set(session, { owed: { sync, ...this.#identity, replies } });
+    const subscriber = this.#subscribers.get(session);
+    if (!subscriber) return; // the page gets its replies with its sync
+    const owed = subscriber.owed ??= {};
     owed.replies ??= [];
     owed.replies.push(...replies);
   }
 
-  /** Updates every page that it can, and then throws the first exception. @param {Snapshot} snapshot @param {Change[]} withEvents */
-  #show(snapshot, withEvents) {
-    const views = new Views(this.#source.viewerOf(snapshot)), online = new Set(snapshot.online);
-    const isDeleted = this.committed.phase === "deleted";
+  /** Updates every page that it can, and then throws the first exception. @param {Snapshot} snapshot @param {Change[]} changes */
+  #show(snapshot, changes) {
+    const views = new Views(this.#source.viewerOf(snapshot)), events = new Events(changes), online = onlineSetOf(snapshot.online);
+    const round = { snapshot, isDeleted: this.committed.phase === "deleted", sender: new Sender() };
     clearTimeout(this.#retry);
     const errors = [];
 
     for (const session of this.#room.sessions) {
-      const seat = this.#seats.get(session), events = eventsFor(session.user, withEvents);
+      const subscriber = this.#subscribers.get(session), ownEvents = events.fieldFor(session.user);
       try {
-        if (!seat) send(session, events);
-        else showSeat(session, seat, snapshot, isDeleted ? { ...events, deleted: true } : events, online.has(session.user) ? views : undefined);
+        if (!subscriber) round.sender.send(session, [ownEvents]);
+        else update(session, subscriber, round, ownEvents, online.has(session.user) ? views : undefined);
       } catch (error) {
         errors.push(error);
-        if (seat) holdSeat(session, seat);
+        if (subscriber) hold(session, subscriber);
       }
     }
 
@@ -178,30 +183,41 @@ export class Publisher {
 /**
  * Tells a page that its view failed, and keeps its newest replies for the retry. Closing the session would run the user's `leave`, which no
  * later bug fix could undo.
- * @param {Session} session @param {Seat} seat
+ * @param {Session} session @param {Subscriber} subscriber
  */
-function holdSeat(session, seat) {
-  seat.owed.replies?.splice(0, seat.owed.replies.length - WINDOW);
+function hold(session, subscriber) {
+  const replies = subscriber.owed?.replies;
+  replies?.splice(0, replies.length - WINDOW);
   try {
-    if (!seat.viewFailed) send(session, { viewFailed: true });
-    seat.viewFailed = true;
+    if (!subscriber.viewFailed) session.send(JSON.stringify({ viewFailed: true }));
+    subscriber.viewFailed = true;
   } catch { /* the send buffer is full, so the retry tells the page */ }
 }
 
 /**
- * Sends a page its pending replies, its view's changes and its events, and stores the new view in its seat. A throw loses nothing.
- * @param {Session} session @param {Seat} seat @param {Snapshot} snapshot @param {Down} news the events, and `deleted`
- * @param {Views | undefined} views undefined for a user who has not joined
+ * Sends a page its pending replies, its view's changes and its events, and remembers the new view. A throw loses nothing.
+ * @param {Session} session @param {Subscriber} subscriber @param {{ snapshot: Snapshot, isDeleted: boolean, sender: Sender }} round
+ * @param {string} events the message's field, as JSON @param {Views | undefined} views undefined for a user who has not joined
  */
-function showSeat(session, seat, snapshot, news, views) {
-  const next = views && !isSame(snapshot, seat.snapshot) ? views.next(session, seat.view) : undefined;
-  const { replies = [] } = seat.owed, later = replies.slice(countFitting(replies));
-  const first = later.length ? { replies: replies.slice(0, -later.length), deleted: undefined } : undefined;
-  send(session, { ...seat.owed, ...next?.update, ...news, ...seat.viewFailed && { viewFailed: false }, ...first });
-  seat.owed = first ? { replies: later } : {};
-  seat.viewFailed = false;
-  if (next) Object.assign(seat, { view: next.view, snapshot });
-  if (first) showSeat(session, seat, snapshot, { deleted: news.deleted }, undefined);
+function update(session, subscriber, round, events, views) {
+  const { snapshot, isDeleted, sender } = round, { owed, viewFailed } = subscriber;
+  const next = views && !isSame(snapshot, subscriber.snapshot) ? views.next(session, subscriber.view) : undefined;
+  const replies = owed?.replies ?? [], fitting = countFitting(replies), hasMore = fitting < replies.length;
+  sender.send(session, [
+    owed ? fieldsOf(hasMore ? { ...owed, replies: replies.slice(0, fitting) } : owed) : "",
+    next?.update ?? "",
+    events,
+    isDeleted && !hasMore ? DELETED : "",
+    viewFailed ? VIEW_WORKS : "",
+  ]);
+
+  subscriber.owed = hasMore ? { replies: replies.slice(fitting) } : undefined;
+  subscriber.viewFailed = false;
+  if (next) {
+    subscriber.view = next.view;
+    subscriber.snapshot = snapshot;
+  }
+  if (hasMore) update(session, subscriber, round, "", undefined);
 }
 
 /** @param {Reply[]} replies */
@@ -212,19 +228,5 @@ function countFitting(replies) {
   return excess < 0 ? replies.length : excess;
 }
 
-/** @param {Session} session @param {Down} message */
-function send(session, message) {
-  if (Object.keys(message).length) session.send(JSON.stringify(message));
-}
-
 /** @param {Snapshot} a @param {Snapshot | undefined} b */
 const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alarmAt === b.alarmAt;
-
-/** @param {string} user @param {Change[]} changes @returns {Down} */
-function eventsFor(user, changes) {
-  const events = changes.flatMap(({ snapshot, events = [], kicked }) => {
-    const isOnline = snapshot.online.includes(user), getsOwn = isOnline || kicked?.includes(user);
-    return events.filter((event) => event.user === undefined ? isOnline : event.user === user && getsOwn).map(({ message }) => message);
-  });
-  return events.length ? { events } : {};
-}

@@ -1,5 +1,4 @@
-import { diff } from "../../shared/patch.js";
-/** @import { Down } from "../../shared/protocol.js" */
+import { SharedParts, entryOf } from "./shared-parts.js";
 
 /** @typedef {Pick<import("@trunkline/backend").Session, "user" | "name" | "info">} User */
 /**
@@ -7,15 +6,16 @@ import { diff } from "../../shared/patch.js";
  * @typedef {(user: User, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer
  */
 
-/** From this many patches on, a page gets the whole view instead, if that is smaller. */
+/** From this many patches on, a client gets the whole view instead, if that is smaller. */
 const MANY_PATCHES = 100;
 
-/** Computes each page's view of one snapshot, and the update to it. A view that all users share is computed and compared only once. */
+/** Computes each client's view of one snapshot, and the update to it. A view that all users share is computed, compared and serialized once. */
 export class Views {
   #compute;
+  #parts = new SharedParts();
   /** @type {unknown} */
   #common;
-  /** The updates that lead to the common view, keyed by the view that a page has. @type {Map<unknown, Down>} */
+  /** The updates that lead to the common view, keyed by the view that a client has. @type {Map<unknown, string>} */
   #updates = new Map();
 
   /** @param {Viewer} compute */
@@ -23,23 +23,25 @@ export class Views {
     this.#compute = compute;
   }
 
-  /** Returns a user's view, and the message that updates the page to it. @param {User} user @param {unknown} before undefined for none */
+  /**
+   * Returns a user's view, and the field of a message that updates the client to it, as JSON. The field is "" if nothing has changed.
+   * @param {User} user @param {unknown} before undefined for none
+   */
   next(user, before) {
     if (this.#common === undefined) {
       const { view, isPersonal } = this.#compute(user, before);
-      if (isPersonal) return { view, update: updateOf(before, view) };
+      if (isPersonal) return { view, update: this.#updateOf(before, view) };
       this.#common = view;
     }
-    const update = this.#updates.get(before) ?? updateOf(before, this.#common);
-    this.#updates.set(before, update);
-    return { view: this.#common, update };
+    return { view: this.#common, update: entryOf(this.#updates, before, () => this.#updateOf(before, this.#common)) };
   }
-}
 
-/** @param {unknown} before @param {unknown} view @returns {Down} */
-function updateOf(before, view) {
-  if (before === undefined) return { view };
-  const patches = diff(before, view);
-  if (patches.length >= MANY_PATCHES && JSON.stringify(patches).length > JSON.stringify(view).length) return { view };
-  return patches.length ? { patches } : {};
+  /** @param {unknown} before @param {unknown} view */
+  #updateOf(before, view) {
+    if (before === undefined) return `"view":${this.#parts.stringify(view)}`;
+    const { text, count } = this.#parts.diff(before, view);
+    if (!count) return "";
+    const patches = `[${text}]`, whole = count >= MANY_PATCHES && this.#parts.stringify(view);
+    return whole && whole.length < patches.length ? `"view":${whole}` : `"patches":${patches}`;
+  }
 }

@@ -23,7 +23,7 @@ export type Change = {
     sync?: number;
 };
 export type Notice = Pick<Change, "events" | "session" | "replies">;
-export type Seat = {
+export type Subscriber = {
     /**
      * the view that the page currently has
      */
@@ -39,7 +39,7 @@ export type Seat = {
     /**
      * the answers that the page gets with its next view
      */
-    owed: Down;
+    owed?: Down;
 };
 export type Source = {
     viewerOf: (snapshot: Snapshot) => Viewer;
