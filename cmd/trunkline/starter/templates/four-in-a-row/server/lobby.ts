@@ -11,14 +11,29 @@ type Listing = { id: string; region: string; players: Player[]; reserved?: boole
 /** How often the lobby pairs waiting players across regions. */
 const PAIR_EVERY_MS = 5000;
 
+/** The part of the view that is the same for all users. `invitations` has each reserved match by its host. */
+type Directory = { listed: readonly Listing[]; invitations: Map<string, Listing> };
+
+const directories = new WeakMap<Listing[], Directory>();
+
+/** Computes the directory once per change. Only for `view`, where the state is immutable and a changed list is a new array. */
+function directoryOf(matches: Listing[]) {
+  if (!directories.has(matches)) {
+    const listed = Object.freeze(matches.filter((match) => !match.reserved)); // frozen, so it is also compared and serialized once
+    const invitations = new Map(matches.filter((match) => match.reserved).map((match) => [match.players[0].user, match]));
+    directories.set(matches, { listed, invitations });
+  }
+  return directories.get(matches)!;
+}
+
 export class Lobby extends Room {
   version = VERSION;
   state = { matches: [] as Listing[], newNames: {} as Record<string, string> };
 
   view() {
-    const own = this.#ownMatch();
-    const matches = this.state.matches.filter((match) => !match.reserved || match.id === own?.id); // knowing the ID is enough to join
-    return { matches, name: this.#player().name };
+    const { listed, invitations } = directoryOf(this.state.matches);
+    const own = invitations.get(this.user); // hidden from other users, because knowing the ID is enough to join
+    return { matches: own ? [...listed, own] : listed, name: this.#player().name };
   }
 
   join() {
