@@ -13,10 +13,10 @@ const SPEED = 9;
 const GRIP = 0.25; // the fraction of the gap to the target velocity that one input closes
 const RELOAD = 7; // the cooldown between shots, in inputs
 
-export const WALLS = [
+export const WALLS = Object.freeze([
   [540, 540, 120, 120], [200, 200, 180, 60], [940, 200, 60, 180], [820, 940, 180, 60], [200, 820, 60, 180],
   [570, 160, 60, 180], [860, 570, 180, 60], [570, 860, 60, 180], [160, 570, 180, 60],
-].map(([x, y, width, height]) => ({ x, y, width, height }));
+].map(([x, y, width, height]) => Object.freeze({ x, y, width, height })));
 
 export const clamp = (value: number, min: number, max: number) => Math.max(min, Math.min(max, value));
 export const distance = (a: Point, b: Point) => Math.hypot(a.x - b.x, a.y - b.y);

@@ -4,11 +4,11 @@ import type { Input } from "./input.ts";
 import { type Point, SHIELD_TICKS, clamp, distance, moveBullet, moveShip, touches } from "./physics.ts";
 import { type Bullet, type Game, HEALTH, SEATS, type Ship, TICK_RATE, shipOf } from "./state.ts";
 
-const BOTS = ["Blip", "Zap", "Nova", "Pixel", "Comet", "Echo"];
+const BOTS = Object.freeze(["Blip", "Zap", "Nova", "Pixel", "Comet", "Echo"]);
 const RESPAWN_TICKS = 60;
 const MAX_LAG = 12; // the limit of lag compensation, in ticks
-const SPAWNS = [[110, 110], [1090, 1090], [1090, 110], [110, 1090], [440, 440], [760, 760], [760, 440], [440, 760]]
-  .map(([x, y]) => ({ x, y }));
+const SPAWNS = Object.freeze([[110, 110], [1090, 1090], [1090, 110], [110, 1090], [440, 440], [760, 760], [760, 440], [440, 760]]
+  .map(([x, y]) => Object.freeze({ x, y }))); // all rooms share a constant, so none may write to it
 
 /** Recent ship positions: `history[n][seat]` is where that seat's ship was `n` ticks ago. */
 export type History = Point[][];
