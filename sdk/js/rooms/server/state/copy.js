@@ -1,6 +1,5 @@
-import { checkJSON, isRecord } from "../../shared/json.js";
+import { MAX_DEPTH, checkJSON, isPrimitive, isRecord } from "../../shared/json.js";
 import { Added, DraftNode, nodeOf } from "./draft-node.js";
-import { MAX_DEPTH, isPrimitive } from "./seal.js";
 import { trackedOf } from "./tracked-object.js";
 /** @import { AddedObjects } from "./added-objects.js" */
 

@@ -1,6 +1,6 @@
 // Turns a draft or a loaded value into a snapshot's state: plain, deeply frozen, and unchanged by a round trip through JSON.
 
-import { checkJSON, isContainer, step } from "../../shared/json.js";
+import { MAX_DEPTH, checkJSON, isContainer, isPrimitive, step } from "../../shared/json.js";
 import { Added, DraftNode, nodeOf } from "./draft-node.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 import { trackedOf } from "./tracked-object.js";
@@ -8,12 +8,7 @@ import { trackedOf } from "./tracked-object.js";
 
 /** The position of an object in the new state, and the object once it is sealed. @typedef {{ parent?: Place, key: string | number, depth: number, result?: object }} Place */
 
-/** The same limit as that of `checkJSON`. */
-export const MAX_DEPTH = 100;
 const MAX_FROZEN_PATHS = 5;
-
-/** @param {unknown} value */
-export const isPrimitive = (value) => typeof value === "string" || typeof value === "boolean" || value === null || Number.isFinite(value);
 
 /** @param {Place} place @returns {string} */
 const pathOf = ({ parent, key }) => parent ? pathOf(parent) + step(key) : String(key);
