@@ -6,6 +6,7 @@ import { slug } from "github-slugger";
 import { defineConfig } from "vitepress";
 import { writeForModels } from "./llms.js";
 import { languageTabs, literalCode, repositoryLinks } from "./markdown.js";
+import { writeRedirects } from "./redirects.js";
 import { REPOSITORY, ROOT } from "./repository.js";
 import { movedPages, readSidebar } from "./sidebar.js";
 
@@ -48,7 +49,10 @@ export default defineConfig({
   rewrites: { "README.md": "index.md" },
   ignoreDeadLinks: "localhostLinks",
   metaChunk: true,
-  buildEnd: ({ outDir }) => writeForModels(outDir),
+  buildEnd({ outDir }) {
+    writeForModels(outDir);
+    writeRedirects(outDir);
+  },
   markdown: {
     anchor: { slugify: (heading) => slug(heading) },
     attrs: { disable: true }, // GitHub shows text in braces as it is
