@@ -106,7 +106,7 @@ func TestRoomWithoutARequirementFailsOverToAnyVersion(t *testing.T) {
 	})
 }
 
-// Rule 6.1: A client that requires a [backend version](docs/build/rollouts.md) reaches only that version.
+// Rule 6.1: A client that requires a [backend version](docs/operations/rollouts.md#run-two-versions-side-by-side) reaches only that version.
 //
 // The second node cannot record its client's requirement, so the first node moves the room to version 2.
 func TestSessionNeverReachesAnotherVersion(t *testing.T) {

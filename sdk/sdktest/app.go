@@ -1,6 +1,6 @@
 // Package sdktest runs a backend's handlers against a real node inside a test. A test joins players, sends messages and HTTP requests,
 // drops connections, runs ticks, crashes the backend and makes alarms due. Each step waits for its effect, and ends the test if that
-// does not come. A test that fails prints what each player has received. docs/build/testing.md has an example.
+// does not come. A test that fails prints what each player has received. README.md has an example.
 //
 // Call all methods from the test's goroutine. Tests may run in parallel, because each has its own app and store. The package uses real
 // sockets and the real clock, so it does not work inside testing/synctest.

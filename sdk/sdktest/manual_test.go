@@ -15,10 +15,9 @@ import (
 
 // Proves rule developers.2.
 func TestManualCatchesAJoinThatIsNotSafeToRepeat(t *testing.T) {
-	page, err := os.ReadFile("../../docs/build/testing.md")
+	page, err := os.ReadFile("README.md")
 	testenv.Check(t, err)
-	_, section, _ := strings.Cut(string(page), "\n### Go\n")
-	blocks := regexp.MustCompile("(?s)```(?:go|diff)\n(.*?)```").FindAllStringSubmatch(section, -1)
+	blocks := regexp.MustCompile("(?s)```(?:go|diff)\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	faulty := blocks[0][1]
 	mended := faulty
 	for _, diff := range blocks[1:] {

@@ -9,7 +9,7 @@ import config from "../.vitepress/config.js";
 
 const firstPages = {
   "rpc": "build/typed-rooms",
-  "hot reload": "build/testing",
+  "hot reload": "build/development",
   "rollback": "build/deploy",
   "migration": "build/rollouts",
   "ask another room": "build/posts",

@@ -54,7 +54,8 @@ func TestDocumentLinksResolve(t *testing.T) {
 func TestReleasedAddressesResolve(t *testing.T) {
 	for address := range strings.FieldsSeq(`
 		build/backend.md build/client.md build/containers.md build/csharp.md build/deploy.md build/guarantees.md#order-and-delivery
-		build/kinds.md build/logins.md build/posts.md build/quick-start.md build/testing.md build/tutorial.md build/typed-rooms.md
+		build/engines.md#unity-and-c build/kinds.md build/lifecycle.md
+		build/logins.md build/posts.md build/quick-start.md build/testing.md build/tutorial.md build/typed-rooms.md
 		operations/agents.md operations/alerts.md operations/anycast.md operations/backup.md operations/certificates.md
 		operations/install.md#javascript-packages operations/install.md#with-npm operations/join.md operations/kubernetes.md
 		operations/lost-quorum.md operations/ports-and-firewall.md operations/security.md operations/standby.md operations/upgrade.md

@@ -62,7 +62,7 @@ func (b *logBackend) Run() error {
 }
 
 // Rule 25.1: Every acknowledged message of an SDK client is in the stored content once and in order, even if backends crash.
-// The node still drops and reports a message that has [crashed its backends](docs/build/crashes.md).
+// The node still drops and reports a message that has [crashed its backends](docs/reference/crash-loops.md).
 func TestKilledBackendsStoreEveryMessageOnce(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)

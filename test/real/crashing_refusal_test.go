@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// firstRefusal is the length of a room's first quarantine or refusal in docs/build/crashes.md. Each further one is twice as long.
+	// firstRefusal is the length of a room's first quarantine or refusal in docs/reference/crash-loops.md. Each further one is twice as long.
 	firstRefusal = 15 * time.Second
 	maxAttempts  = 3
 )

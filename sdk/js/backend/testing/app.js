@@ -1,4 +1,4 @@
-// The entry to the test kit. docs/build/testing.md is its manual, and sdk/sdktest its twin.
+// The entry to the test kit. docs/build/plain/testing.md is its manual, and sdk/sdktest its twin.
 
 import { randomUUID } from "node:crypto";
 import { checkInteger, checkKeys, checkRegion, checkText } from "../checks.js";

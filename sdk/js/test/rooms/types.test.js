@@ -7,7 +7,7 @@ import { build } from "esbuild";
 import { inSDK, tsc } from "../../generate.js";
 import { typedProject } from "../typed.js";
 
-const guide = ["typed-rooms", "lifecycle", "store", "alarms", "tasks", "posts", "logins", "http", "crashes", "testing", "rollouts"]
+const guide = ["typed-rooms", "views", "frontend", "lifecycle", "store", "alarms", "tasks", "posts", "logins", "http", "crashes", "testing", "rollouts"]
   .map((name) => readFileSync(inSDK(`../../docs/build/${name}.md`), "utf8")).join("\n");
 
 test("the example and the guide compile, and each wrong name, payload and result fails on its line with a message that names it", (t) => {

@@ -11,7 +11,7 @@ import { inSDK } from "../../generate.js";
 import { BINARY, until } from "../node.js";
 import { Project, VITEST } from "./project.js";
 
-const page = readFileSync(inSDK("../../docs/build/testing.md"), "utf8");
+const page = readFileSync(inSDK("../../docs/build/plain/testing.md"), "utf8");
 const blocks = (language) => [...page.matchAll(new RegExp("```" + language + "\n(.*?)```", "gs"))].map((match) => match[1]);
 const [faulty, example] = blocks("js");
 const [before, after] = blocks("diff")[0].split("\n").map((line) => line.slice(1));

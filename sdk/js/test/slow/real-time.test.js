@@ -1,4 +1,4 @@
-// The game of docs/build/real-time.md.
+// The game of docs/build/plain/game-loops.md.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { App, startNode, until } from "../node.js";
 
-const page = readFileSync(new URL("../../../../docs/build/real-time.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/build/plain/game-loops.md", import.meta.url), "utf8");
 
 test("the documented game counts each shot once through a crash, frees a seat, and closes only a bad sender", async (t) => {
   const node = await startNode(), app = new App(t, node), dir = mkdtempSync(join(tmpdir(), "trunkline-"));

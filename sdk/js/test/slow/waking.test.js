@@ -25,7 +25,7 @@ async function peek(bucket) {
 describe("with a node", { concurrency: true }, () => {
   test("the documented presence is right after a crash, even if nobody returns", async (t) => {
     const app = new App(t, node), dir = mkdtempSync(join(root, "app-")), store = directoryBucket(dir);
-    const page = readFileSync(new URL("../../../../docs/build/lifecycle.md", import.meta.url), "utf8");
+    const page = readFileSync(new URL("../../../../docs/build/plain/saving.md", import.meta.url), "utf8");
     const program = `import { directoryBucket, serve } from ${JSON.stringify(new URL("../../backend/backend.js", import.meta.url))};
       const options = ${JSON.stringify({ nodes: node.tunnel, secret: app.secret, plain: true })}, store = directoryBucket(${JSON.stringify(dir)});
       ${page.match(/function updatePresence[^`]*/)[0]}`;
