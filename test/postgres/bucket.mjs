@@ -1,7 +1,7 @@
 // Runs one action on a bucket: "rules" runs the exported tests, "check" is the check at a backend's start, and "inspect" expects the
 // room "Lobby" with the content "hi". "read" lists a folder as a backend does, and "switchover" is the twin of switchOver in
-// switchover_test.go. "positional" is the check through an adapter, and "libpq" the check through openPostgresPool. commits.mjs has more
-// actions.
+// switchover_test.go. "positional" is the check through an adapter, and "libpq" the check through openPostgresPool. commits.mjs and
+// named.mjs have more actions.
 
 import assert from "node:assert/strict";
 import pg from "pg";
@@ -9,6 +9,7 @@ import { postgresBucket, openPostgresPool, readRoom } from "../../sdk/js/backend
 import { checkStore } from "../../sdk/js/backend/store/store.js";
 import { testBucket } from "../../sdk/js/backend/testing.js";
 import * as commitActions from "./commits.mjs";
+import * as namedActions from "./named.mjs";
 
 const [action, prefix, table] = process.argv.slice(2);
 const { DATABASE_URL: url } = process.env, timeouts = { connectionTimeoutMillis: 30_000, query_timeout: action === "abandon" ? 150 : 30_000 };
@@ -54,6 +55,7 @@ try {
   else if (action === "switchover") await switchOver(newBucket());
   else if (action === "read") await newBucket().list("room-1");
   else if (action in commitActions) await commitActions[action](newBucket(), pool);
+  else if (action in namedActions) await namedActions[action](url, table);
   else await checkStore(newBucket());
 } catch (error) {
   console.error(error.message);

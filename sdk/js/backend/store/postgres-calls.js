@@ -1,5 +1,7 @@
-// Runs several calls of a bucket in one statement. sdk/store/postgres_calls.go has the same statements except for USE_LZ4, and
+// Runs several calls of a bucket in one statement. sdk/store/postgres_calls.go has equivalent statements, and
 // docs/internals/design/store.md explains them.
+
+import { named } from "./postgres-named.js";
 
 /**
  * @typedef {object} Call
@@ -42,25 +44,28 @@ const USE_LZ4 = "AND set_config('default_toast_compression', 'lz4', true) <> ''"
 
 /**
  * Returns the statement for reads and listings. Each of its rows has a call's number, followed by a file's content or a listed name. If
- * a file has more than $3 bytes, its row has only the call's number, negated.
+ * a file has more than $3 bytes, its row has only the call's number, negated. OFFSET 0 keeps the planner from turning the lookups into a
+ * join, for which it could read the whole index.
  * @param {string} table
  */
 const lookups = (table) => `WITH "Calls" AS (${CALLS})
   SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
-  FROM "Calls" c JOIN ${table} f USING (prefix, folder, name) WHERE c.op = 'read'
+  FROM "Calls" c, LATERAL (SELECT data FROM ${table} WHERE (prefix, folder, name) = (c.prefix, c.folder, c.name) OFFSET 0) f WHERE c.op = 'read'
   UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
-  FROM "Calls" c JOIN ${table} f USING (prefix, folder) WHERE c.op = 'list'${ON_PRIMARY}`;
+  FROM "Calls" c, LATERAL (SELECT name FROM ${table} WHERE (prefix, folder) = (c.prefix, c.folder) OFFSET 0) f WHERE c.op = 'list'${ON_PRIMARY}`;
 
 /**
  * Returns the statement for creates and deletes. It yields a row for each new file, with the call's number and the result of the subquery
  * `peeked`, and skips a file that exists. $3 is an optional lock timeout, and $4 is the content of all new files.
  * Without any lock timeout, a statement that its client has abandoned could hold a connection forever. The order prevents deadlocks.
+ * ANY rules out a merge join on the index's first column, without which the planner never considers reading the whole index.
  * @param {string} table @param {string} peeked @param {string} settings further conditions
  */
 const writes = (table, peeked, settings) => `WITH "Calls" AS (${CALLS}
     WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> '' ${settings}
     ORDER BY folder COLLATE "C", name COLLATE "C"),
-  "Deleted" AS (DELETE FROM ${table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
+  "Deleted" AS (DELETE FROM ${table} f USING "Calls" c
+    WHERE c.op = 'delete' AND f.prefix = ANY (ARRAY[c.prefix]) AND (f.folder, f.name) = (c.folder, c.name))
   INSERT INTO ${table} AS created (prefix, folder, name, data)
   SELECT prefix, folder, name, substring($4::bytea FROM start + 1 FOR size) FROM "Calls" WHERE op = 'create'
   ON CONFLICT (prefix, folder, name) DO NOTHING
@@ -85,14 +90,19 @@ export const asBuffer = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, b
  */
 export class CallRunner {
   usesLZ4 = false;
-  #table;
+  #lookups;
+  #writes;
   #query;
   /** Whether the table shows the column xmax. It is true until a write finds that it does not, as with a view. */
   #hasXmax = true;
 
   /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
   constructor(table, query) {
-    this.#table = table;
+    const writesWith = (/** @type {string} */ settings) => ({
+      peeking: named(writes(table, peek(table), settings)), blind: named(writes(table, "NULL::bytea", settings)),
+    });
+    this.#lookups = named(lookups(table));
+    this.#writes = { lz4: writesWith(USE_LZ4), plain: writesWith("") };
     this.#query = query;
   }
 
@@ -117,22 +127,22 @@ export class CallRunner {
   /** @param {Call[]} calls */
   #lookUp(calls) {
     const maxFile = calls.length > 1 ? Math.floor(MAX_BATCH_BYTES / calls.length) : MAX_INT;
-    return this.#query(lookups(this.#table), encodeCalls(calls), maxFile);
+    return this.#query(this.#lookups, encodeCalls(calls), maxFile);
   }
 
   /** @param {Call[]} calls */
   async #write(calls) {
-    const table = this.#table, data = Buffer.concat(calls.flatMap((call) => call.data ?? []));
-    const values = [encodeCalls(calls), calls.length > 1 ? SHARED_LOCK_TIMEOUT : "", data], settings = this.usesLZ4 ? USE_LZ4 : "";
+    const { peeking, blind } = this.usesLZ4 ? this.#writes.lz4 : this.#writes.plain, data = Buffer.concat(calls.flatMap((call) => call.data ?? []));
+    const values = [encodeCalls(calls), calls.length > 1 ? SHARED_LOCK_TIMEOUT : "", data];
 
     try {
-      if (this.#hasXmax) return await this.#query(writes(table, peek(table), settings), ...values);
+      if (this.#hasXmax) return await this.#query(peeking, ...values);
     } catch (error) {
       if (!XMAX_REFUSALS.includes(Object(error).code)) throw error;
     }
 
     // The table does not show xmax, so write without peeking, and do so from now on.
-    const rows = await this.#query(writes(table, "NULL::bytea", settings), ...values);
+    const rows = await this.#query(blind, ...values);
     this.#hasXmax = false;
     return rows;
   }

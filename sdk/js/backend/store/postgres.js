@@ -6,6 +6,7 @@ import { allowPeeks } from "./peek.js";
 import { Batches } from "./postgres-batches.js";
 import { CallRunner, ON_PRIMARY, asBuffer } from "./postgres-calls.js";
 import { abandon, cancelIfAbandoned } from "./postgres-cancel.js";
+import { useNamedStatements } from "./postgres-named.js";
 import { Queue } from "../collections/queue.js";
 import { SetupError } from "./store.js";
 /** @import { CreateAndPeek } from "./peek.js" */
@@ -190,6 +191,7 @@ function guardPool(pool) {
   // Ignore the error that the pool emits when it drops a broken idle connection. Without a listener, that error ends the process.
   if (!pool.listenerCount("error")) pool.on("error", () => {});
   if (pool.listeners?.("release").includes(cancelIfAbandoned) === false) pool.on("release", cancelIfAbandoned);
+  useNamedStatements(pool);
   const { max, connectionTimeoutMillis } = pool.options;
   if (max && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
 
