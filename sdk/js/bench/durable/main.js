@@ -9,13 +9,14 @@ import { BINARY } from "../../test/node.js";
 import { ROWS, measureRow, printCalls } from "./calls.js";
 import { drawChart } from "./chart.js";
 import { SIZES, compareSizes } from "./sizes.js";
-import { TARGETS } from "./targets.js";
+import { TARGETS, twinsIn } from "./targets.js";
 
 const namesOf = (/** @type {{ name: string }[]} */ choices) => choices.map(({ name }) => name).join(",");
 
 const USAGE = `Options, with their defaults:
   --rows all             rows of calls per second (${namesOf(ROWS)}) and single large rooms (${namesOf(SIZES)})
   --targets all          servers (${namesOf(TARGETS)}); the ratios are those of the first
+  --against DIR          another checkout, whose SDK also runs each Trunkline target
   --rounds 3             samples of calls per second for each row and server
   --warmup 6000          milliseconds of calls after each server starts
   --duration 2000        milliseconds of each sample
@@ -41,7 +42,8 @@ function readOptions() {
   const { values } = parseArgs({
     options: {
       "rows": option("all"), "targets": option("all"), "rounds": option("3"), "warmup": option("6000"), "duration": option("2000"),
-      "size-duration": option("5000"), "loads": option("5"), "chart": option(""), "binary": option(BINARY), "help": { type: "boolean" },
+      "size-duration": option("5000"), "loads": option("5"), "chart": option(""), "binary": option(BINARY), "against": option(""),
+      "help": { type: "boolean" },
     },
   });
   if (values.help) {
@@ -53,7 +55,8 @@ function readOptions() {
     if (!/^[1-9]\d*$/.test(values[flag])) throw new Error(`invalid --${flag} "${values[flag]}": use a positive integer`);
     return Number(values[flag]);
   };
-  const chosen = select("rows", values.rows, [...ROWS, ...SIZES]), targets = select("targets", values.targets, TARGETS);
+  const chosen = select("rows", values.rows, [...ROWS, ...SIZES]), selected = select("targets", values.targets, TARGETS);
+  const targets = [...selected, ...values.against ? twinsIn(selected, values.against) : []];
   const rows = ROWS.filter((row) => chosen.includes(row)), sizes = SIZES.filter((size) => chosen.includes(size));
   if (values.chart && !rows.length) throw new Error(`--chart needs one of the rows ${namesOf(ROWS)}`);
   if (rows.length) for (const target of targets) target.check?.();

@@ -65,9 +65,9 @@ async function measureChanges(room, ms) {
   return { latencies, bytes: (last.bytes - first.bytes) / (last.calls - first.calls) };
 }
 
-/** @param {Processes} processes @param {number} items @param {boolean} incremental @param {SizeSettings} settings */
-async function measureRoom(processes, items, incremental, { binary, warmup, sizeDuration, loads }) {
-  const server = await startTrunkline(processes, { binary, incremental, items, options: QUICK_RELEASE }), room = new LargeRoom(processes, server, items);
+/** @param {Processes} processes @param {number} items @param {NonNullable<Target["backend"]>} backend @param {SizeSettings} settings */
+async function measureRoom(processes, items, backend, { binary, warmup, sizeDuration, loads }) {
+  const server = await startTrunkline(processes, { binary, ...backend, items, options: QUICK_RELEASE }), room = new LargeRoom(processes, server, items);
   await room.create();
   await room.callFor(warmup);
   const changes = await measureChanges(room, sizeDuration), loadTimes = [];
@@ -75,7 +75,7 @@ async function measureRoom(processes, items, incremental, { binary, warmup, size
   while (loadTimes.length < loads) {
     await room.unload();
     const { wroteDelta } = await server.ask("report"), elapsed = await room.load();
-    if (wroteDelta === incremental) loadTimes.push(elapsed); // the last commit may have been a compaction
+    if (wroteDelta === backend.incremental) loadTimes.push(elapsed); // the last commit may have been a compaction
     await room.callFor(BURST_MS);
   }
 
@@ -88,9 +88,10 @@ async function measureRoom(processes, items, incremental, { binary, warmup, size
 export async function compareSizes(sizes, targets, settings) {
   const lines = [];
   for (const size of sizes) {
-    for (const { name, label } of targets.filter(({ isPeer }) => !isPeer)) {
+    for (const { label, backend } of targets) {
+      if (!backend) continue;
       console.error(`one room of ${size.label}, ${label}`);
-      const { bytes, latencies, loadTimes, memory } = await withProcesses((processes) => measureRoom(processes, size.items, name === "incremental", settings));
+      const { bytes, latencies, loadTimes, memory } = await withProcesses((processes) => measureRoom(processes, size.items, backend, settings));
       const percentiles = [0.5, 0.99, 1].map((share) => show(quantile(latencies, share)));
       lines.push([size.label, label, String(latencies.length), show(bytes / 1e3), ...percentiles, summarize(loadTimes), show(memory / 1e6)]);
     }

@@ -1,15 +1,12 @@
 // The backend of the Trunkline targets. Its argument is a BackendConfig as JSON, and it responds to each message with a Report.
 
-import { openPostgresPool, postgresBucket } from "@trunkline/backend";
 import { z } from "zod";
-import { allowPeeks, createAndPeek } from "../../backend/store/peek.js";
-import { Room, call, serve } from "../../rooms/server/rooms.js";
 import { importPeer } from "./import-peer.js";
 import { ITEM_SIZE, hit, newItems } from "./workload.js";
 /** @import { Bucket, Options } from "@trunkline/backend" */
 /** @import { State } from "./workload.js" */
 
-/** @typedef {{ database: string, incremental: boolean, items: number, options: Partial<Options> }} BackendConfig */
+/** @typedef {{ sdk: string, database: string, incremental: boolean, items: number, options: Partial<Options> }} BackendConfig `sdk` is the URL of sdk/js */
 /** The number of calls and of bytes written so far. @typedef {{ calls: number, bytes: number }} Totals */
 /**
  * @typedef {object} Report
@@ -20,7 +17,14 @@ import { ITEM_SIZE, hit, newItems } from "./workload.js";
  */
 
 /** @type {BackendConfig} */
-const { database, incremental, items, options } = JSON.parse(process.argv[2]);
+const { sdk, database, incremental, items, options } = JSON.parse(process.argv[2]);
+/** @type {typeof import("../../backend/backend.js")} */
+const { openPostgresPool, postgresBucket } = await import(`${sdk}backend/backend.js`);
+/** @type {typeof import("../../backend/store/peek.js")} */
+const { allowPeeks, createAndPeek } = await import(`${sdk}backend/store/peek.js`);
+/** @type {typeof import("../../rooms/server/rooms.js")} */
+const { Room, call, serve } = await import(`${sdk}rooms/server/rooms.js`);
+
 const totals = { calls: 0, bytes: 0 };
 /** @type {Report["fullStates"]} */
 const fullStates = { count: 0 };

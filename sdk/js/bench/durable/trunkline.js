@@ -16,9 +16,10 @@ import { startPostgres } from "./postgres.js";
 /** @import { Join } from "./targets.js" */
 /** @import { BackendConfig, Report } from "./trunkline-backend.js" */
 
-/** @typedef {{ binary: string, incremental: boolean, items: number, options?: Partial<Options> }} TrunklineConfig */
+/** @typedef {{ binary: string, sdk?: string, incremental: boolean, items: number, options?: Partial<Options> }} TrunklineConfig */
 
 const BACKEND = fileURLToPath(new URL("trunkline-backend.js", import.meta.url));
+const SDK = new URL("../../", import.meta.url).href;
 const { WebSocket } = await importPeer("ws");
 
 /** Starts a production node with one app, and returns its ports. @param {Processes} processes @param {string} binary @param {string} secret */
@@ -37,11 +38,11 @@ async function startNode(processes, binary, secret) {
 }
 
 /** @param {Processes} processes @param {TrunklineConfig} config */
-export async function startTrunkline(processes, { binary, incremental, items, options }) {
+export async function startTrunkline(processes, { binary, sdk = SDK, incremental, items, options }) {
   const secret = randomUUID(), app = createHash("sha256").update(secret).digest("hex");
   const [node, database] = await Promise.all([startNode(processes, binary, secret), startPostgres(processes)]);
   /** @type {BackendConfig} */
-  const config = { database, incremental, items, options: { ...options, nodes: node.tunnel, secret } };
+  const config = { sdk, database, incremental, items, options: { ...options, nodes: node.tunnel, secret } };
   const backend = processes.start("backend", process.execPath, ["--expose-gc", BACKEND, JSON.stringify(config)], { stdio: ["ignore", "pipe", "pipe", "ipc"] });
   processes.cleanups.push(() => backend.kill("SIGKILL")); // before its database stops
 
