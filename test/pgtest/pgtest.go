@@ -135,6 +135,7 @@ func (s *Server) StartBouncer(ctx context.Context) (url string, err error) {
 const bouncerConfig = `[databases]
 statements = host=%[1]s port=%[2]s dbname=postgres pool_mode=statement
 single = host=%[1]s port=%[2]s dbname=postgres pool_size=1
+single_statements = host=%[1]s port=%[2]s dbname=postgres pool_size=1 pool_mode=statement
 sessions = host=%[1]s port=%[2]s dbname=postgres pool_size=1 pool_mode=session
 * = host=%[1]s port=%[2]s
 [pgbouncer]

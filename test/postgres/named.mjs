@@ -22,7 +22,7 @@ async function useFile(bucket, folder = "room-1") {
 }
 
 export async function namesDirectly(url, table) {
-  for (const pool of [newPool(url), openPostgresPool(pg, url, OPTIONS)]) {
+  for (const pool of [newPool(url), newPool(url, { pipeline: true }), openPostgresPool(pg, url, OPTIONS)]) {
     const settings = async () => (await pool.query("SELECT name, setting FROM pg_settings")).rows, before = await settings();
     await useFile(postgresBucket(pool, { table }));
     const prepared = await preparedOn(pool);
@@ -82,7 +82,7 @@ export async function survivesDiscard(url, table) {
 }
 
 export async function survivesRestore(url, table) {
-  const pool = newPool(url), admin = newPool(url), bucket = postgresBucket(pool, { table });
+  const pool = newPool(url, { allowExitOnIdle: false }), admin = newPool(url), bucket = postgresBucket(pool, { table });
   await useFile(bucket);
   await admin.query(`DROP TABLE ${table}; CREATE TABLE ${table} (data bytea NOT NULL, name text, folder text, prefix text, PRIMARY KEY (prefix, folder, name))`);
   await useFile(bucket);
@@ -92,6 +92,21 @@ export async function survivesRestore(url, table) {
   await removed;
   await useFile(bucket);
   assert.equal((await preparedOn(pool)).length, STATEMENTS);
+  await pool.end();
+}
+
+/** pg takes the settings' ParseComplete for that of the statement, so a connection on which the statement failed must not be reused. */
+export async function survivesFailedParse(url, table) {
+  const pool = newPool(url), admin = newPool(url), bucket = postgresBucket(pool, { table });
+  await bucket.list("room-1");
+  for (let i = 0; i < 2; i++) {
+    await admin.query(`ALTER TABLE ${table} RENAME TO ${table}_away`);
+    await assert.rejects(useFile(bucket), { code: "42P01" });
+    await assert.rejects(useFile(bucket), { code: "42P01" });
+    await admin.query(`ALTER TABLE ${table}_away RENAME TO ${table}`);
+    await useFile(bucket);
+    assert.equal((await preparedOn(pool)).length, STATEMENTS);
+  }
 }
 
 export async function survivesForbiddenProbe(url, table) {

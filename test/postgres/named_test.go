@@ -19,10 +19,12 @@ func TestNamedStatements(t *testing.T) {
 		{"are used directly", "namesDirectly", server.URL},
 		{"are not used in transaction mode", "namesNothing", through("single")},
 		{"are not used in session mode", "namesNothing", through("sessions")},
+		{"are not used in statement mode", "namesNothing", through("single_statements")},
 		{"of two tables and SDKs share a pool", "sharesPool", server.URL},
 		{"are hidden from wrappers", "passesStrings", server.URL},
 		{"may be discarded", "survivesDiscard", server.URL},
 		{"survive a new table and connection", "survivesRestore", server.URL},
+		{"survive a statement that cannot be parsed", "survivesFailedParse", server.URL},
 		{"are not used if the probe is forbidden", "survivesForbiddenProbe", server.URL},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -5,11 +5,6 @@ import { createHash } from "node:crypto";
 
 /** @typedef {(error: any, result?: any) => void} Callback */
 
-/** A pooler makes up the process ID that it gives to a client. `plan_cache_mode` needs PostgreSQL 12. */
-const PROBE = "SELECT WHERE pg_catalog.pg_backend_pid()::text = $1 AND current_setting('server_version_num')::int >= 120000";
-/** The error codes of a server that lacks or forbids the probe's functions. */
-const PROBE_REFUSAL = /^(42|0A)/;
-
 /**
  * Settings that last for one transaction, and leave the planner only index lookups. Otherwise it would scan a tiny table, and keep that
  * plan as the table grows. They precede every execution, because the server may plan again at any time. JIT is off because a disabled
@@ -17,6 +12,11 @@ const PROBE_REFUSAL = /^(42|0A)/;
  */
 const PLANNER_SETTINGS = `SELECT WHERE set_config('enable_seqscan', 'off', true) || set_config('jit', 'off', true)
   || set_config('plan_cache_mode', 'force_generic_plan', true) = ''`;
+
+/** Yields a row on a direct connection to a server that has the settings. A pooler makes up the process ID that it gives to a client. */
+const PROBE = `${PLANNER_SETTINGS} UNION ALL SELECT WHERE pg_catalog.pg_backend_pid()::text = $1`;
+/** The error codes of a server that lacks or forbids one of the probe's functions or settings. */
+const PROBE_REFUSAL = /^(42|0A)/;
 
 /** The error codes of a missing and a duplicate statement name, as after DISCARD ALL. The statement has had no effect. */
 const NAME_ERRORS = ["26000", "42P05"];
