@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { MAX_BATCH_BYTES, isWrite } from "./postgres-calls.js";
 /** @import { Answer, Call, CallRunner } from "./postgres-calls.js" */
 
-/** @typedef {Call & { resolve(answer: Answer): void, reject(error: unknown): void }} Member a call that waits for its answer */
+/** @typedef {{ call: Call, resolve(answer: Answer): void, reject(error: unknown): void }} Member a call that waits for its answer */
 
 const MAX_BATCH_CALLS = 100;
 /** The size above which a new file gets a statement of its own, so that small rooms do not wait for its upload. */
@@ -36,7 +36,7 @@ export class Batches {
   async run(call) {
     if (sizeOf(call) <= MAX_SHARED_FILE) {
       /** @type {Answer} */
-      const shared = await new Promise((resolve, reject) => this.#join({ ...call, resolve, reject }));
+      const shared = await new Promise((resolve, reject) => this.#join({ call, resolve, reject }));
       if (!shared.tooLarge) return shared.values;
     }
 
@@ -46,17 +46,18 @@ export class Batches {
 
   /** @param {Member} member */
   #join(member) {
-    const open = this.#open.get(isWrite(member));
-    if (open && accepts(open, member)) return void open.push(member);
+    const open = this.#open.get(isWrite(member.call));
+    if (open && accepts(open, member.call)) return void open.push(member);
 
     const batch = [member];
-    this.#open.set(isWrite(member), batch);
+    this.#open.set(isWrite(member.call), batch);
     nextTurn().then(() => this.#send(batch));
   }
 
   /** @param {Member[]} batch */
   #close(batch) {
-    if (this.#open.get(isWrite(batch[0])) === batch) this.#open.delete(isWrite(batch[0]));
+    const writes = isWrite(batch[0].call);
+    if (this.#open.get(writes) === batch) this.#open.delete(writes);
   }
 
   /** @param {Member[]} batch */
@@ -64,7 +65,7 @@ export class Batches {
     try {
       const answers = await this.#inTurn(() => {
         this.#close(batch);
-        return this.#runner.execute(batch);
+        return this.#runner.execute(batch.map(({ call }) => call));
       });
       batch.forEach((member, i) => member.resolve(answers[i]));
     } catch (error) {
@@ -81,10 +82,15 @@ export class Batches {
 /** @param {Call} call */
 const sizeOf = (call) => call.data?.length ?? 0;
 
-/** @param {Call[]} batch @param {Call} call */
+/** @param {Member[]} batch @param {Call} call */
 function accepts(batch, call) {
-  if (batch.length === MAX_BATCH_CALLS || batch.reduce((bytes, member) => bytes + sizeOf(member), sizeOf(call)) > MAX_BATCH_BYTES) return false;
-  return !isWrite(call) || !batch.some(({ folder, name }) => folder === call.folder && name === call.name);
+  if (batch.length === MAX_BATCH_CALLS) return false;
+  let bytes = sizeOf(call);
+  for (const { call: other } of batch) {
+    if (other.folder === call.folder && other.name === call.name && isWrite(call)) return false;
+    bytes += sizeOf(other);
+  }
+  return bytes <= MAX_BATCH_BYTES;
 }
 
 /**

@@ -1,6 +1,6 @@
 // Encodes and decodes the records of a stored room. docs/internals/design/store.md has the format, which sdk/store shares.
 
-import { createHash } from "node:crypto";
+import * as crypto from "node:crypto";
 import { decodeOutbox, decodeSenders, encodeOutbox, encodeSenders } from "../posts/posts.js";
 import { cutPostRegions, encodePostRegions } from "./post-regions.js";
 /** @import { Message, NewState, State } from "./store.js" */
@@ -55,8 +55,8 @@ function cutConnected(failed, epoch) {
   return entry.startsWith(prefix) ? [...entry.slice(prefix.length).match(/.{16}/g) ?? []] : undefined;
 }
 
-/** @param {Uint8Array} bytes */
-const checksum = (bytes) => createHash("sha256").update(bytes).digest();
+/** Returns the checksum as Latin-1 text, which takes less time to allocate than a Buffer. `hash` needs Node 20.12. @param {Uint8Array} bytes */
+const checksum = (bytes) => crypto.hash?.("sha256", bytes, "binary") ?? crypto.createHash("sha256").update(bytes).digest("binary");
 
 /** @param {Alarm} alarm */
 const isValid = ({ time, retries }) => Number.isInteger(time) && time > 0 && time <= MAX_ALARM_TIME && retries === (retries & 255);
@@ -105,13 +105,16 @@ const SECTIONS = [
 
 /** Encodes each section of a state that is not empty as two buffers: its tag and length, and then its bytes. @param {NewState} state */
 function encodeSections(state) {
-  return SECTIONS.flatMap(({ field, encode }, i) => {
+  /** @type {Buffer[]} */
+  const parts = [];
+  SECTIONS.forEach(({ field, encode }, i) => {
     const bytes = state[field] ? encode(state[field]) : undefined;
-    if (!bytes?.length) return [];
-    const start = Buffer.of(i + 1, 0, 0, 0, 0);
-    start.writeUInt32BE(bytes.length, 1);
-    return [start, bytes];
+    if (!bytes?.length) return;
+    const start = Buffer.allocUnsafe(5);
+    start.writeUInt32BE(bytes.length, start.writeUInt8(i + 1));
+    parts.push(start, bytes);
   });
+  return parts;
 }
 
 /** @param {string} folder */
@@ -190,7 +193,7 @@ export function encodeHead(kind, epoch, previous, state) {
 /** Joins the parts of a record, and appends their checksum. @param {Uint8Array[]} parts */
 export function withChecksum(parts) {
   const size = parts.reduce((sum, part) => sum + part.length, 0), record = Buffer.concat(parts, size + CHECKSUM_SIZE);
-  record.set(checksum(record.subarray(0, size)), size);
+  record.write(checksum(record.subarray(0, size)), size, "latin1");
   return record;
 }
 
@@ -205,7 +208,7 @@ export const encodeRecord = (kind, epoch, previous, state) => withChecksum([enco
 export function decodeRecord(data, folder) {
   const body = data.subarray(0, -CHECKSUM_SIZE), magic = body.toString("latin1", 0, 4);
   if (/^TRS[4-9]$/.test(magic)) throw tooNew(folder);
-  if (!checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
+  if (checksum(body) !== data.toString("latin1", body.length)) return;
   if (magic !== MAGIC_DELTA) return decodeFull(body, folder);
 
   const stepsAt = HEADER_SIZE + 8 + CHECKSUM_SIZE;
