@@ -72,11 +72,14 @@ const sizeOf = (steps) => steps.reduce((size, { bytes }) => size + STEP_SIZE + b
 
 /** Returns the position after the steps. @param {Buffer} body @param {Step[]} steps @param {number} shift is added to each offset @param {number} position */
 function writeSteps(body, steps, shift, position) {
+  const view = new DataView(body.buffer, body.byteOffset, body.length); // faster than writeUInt32BE
   let at = position;
   for (const { bytes, start, end } of steps) {
-    at = body.writeUInt32BE(bytes.length, at);
-    body.set(bytes, at);
-    at = body.writeUInt32BE(end - start, body.writeUInt32BE(shift + start, at + bytes.length));
+    view.setUint32(at, bytes.length);
+    body.set(bytes, at + 4);
+    at += STEP_SIZE + bytes.length;
+    view.setUint32(at - 8, shift + start);
+    view.setUint32(at - 4, end - start);
   }
   return at;
 }

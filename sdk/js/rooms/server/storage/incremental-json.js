@@ -76,6 +76,7 @@ function write(parts, value, old, start, end) {
     const before = known.get(old) ?? membersOf(old), after = membersOf(value), spans = align(before, after, (end - start) / SPAN_COST);
     if (spans?.length) {
       const size = writeSpans(parts, spans, before, after, start) + copy(parts, end - 1, end);
+      known.delete(old); // a weak entry would keep its large arrays alive through minor garbage collections
       known.set(value, after);
       return size;
     }
@@ -142,7 +143,8 @@ function align(before, after, limit) {
     const from = keys ? findKey(before, keys[i], next) : findItem(before, values, i, next);
     const most = from < 0 ? 0 : Math.min(values.length - i, oldValues.length - from);
     let count = 0;
-    while (count < most && values[i + count] === oldValues[from + count] && (!keys || keys[i + count] === oldKeys[from + count])) count++;
+    // Unlike ===, Object.is does not load identical objects from memory.
+    while (count < most && Object.is(values[i + count], oldValues[from + count]) && (!keys || keys[i + count] === oldKeys[from + count])) count++;
 
     spans.push({ from, count });
     i += count || 1;
