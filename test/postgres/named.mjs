@@ -121,7 +121,24 @@ const scansOf = (node, table) => [
   ...(node.Plans ?? []).flatMap((child) => scansOf(child, table)),
 ];
 
-/** Checks the plans that the server has executed, as auto_explain reports them to the bucket's own connection. */
+/** Returns a check of the plans that the server executes, as auto_explain reports them to the pool's only connection. */
+async function watchPlans(pool, table) {
+  const plans = [];
+  pool.on("connect", (client) => client.on("notice", ({ message }) => plans.push(JSON.parse(message.slice(message.indexOf("{"))))));
+  await pool.query("LOAD 'auto_explain'; SET auto_explain.log_level = notice; SET auto_explain.log_format = json; SET auto_explain.log_min_duration = 0");
+
+  return async (bucket, when) => {
+    await Promise.all([useFile(bucket), useFile(bucket, "room-2")]);
+    const batches = plans.splice(0).filter((plan) => plan["Query Text"].startsWith('WITH "Calls"'));
+    assert.equal(batches.length, 5);
+    for (const { Plan: plan } of batches) {
+      // A write deletes and peeks by the whole key. A lookup reads by the whole key, and lists by its first two columns.
+      const columns = scansOf(plan, table).map((scan) => scan["Index Cond"]?.match(/\((prefix|folder|name) = /g).length ?? 0);
+      assert.deepEqual(columns, plan.Operation === "Insert" ? [3, 3] : [3, 2], `${when}: ${JSON.stringify(scansOf(plan, table))}`);
+    }
+  };
+}
+
 export async function keepsIndexLookups(url, name) {
   const starts = {
     new: () => [],
@@ -135,23 +152,16 @@ export async function keepsIndexLookups(url, name) {
     await admin.query(`CREATE TABLE ${table} ${COLUMNS} WITH (autovacuum_enabled = off)`);
     for (const statement of statementsFor(table)) await admin.query(statement);
 
-    const plans = [];
-    pool.on("connect", (client) => client.on("notice", ({ message }) => plans.push(JSON.parse(message.slice(message.indexOf("{"))))));
-    await pool.query("LOAD 'auto_explain'; SET auto_explain.log_level = notice; SET auto_explain.log_format = json; SET auto_explain.log_min_duration = 0");
-
+    const checkPlans = await watchPlans(pool, table);
     const grow = (from, to) => `INSERT INTO ${table} SELECT '', 'other-' || i / 4, i, '' FROM generate_series(${from}, ${to}) i`;
     for (const step of ["SELECT", grow(1, 10), grow(11, 20_000), `ANALYZE ${table}`, `TRUNCATE ${table}`, `VACUUM ANALYZE ${table}`, grow(1, 20_000)]) {
       await admin.query(step);
-      await Promise.all([useFile(bucket), useFile(bucket, "room-2")]);
-
-      const batches = plans.splice(0).filter((plan) => plan["Query Text"].startsWith('WITH "Calls"'));
-      assert.equal(batches.length, 5);
-      for (const { Plan: plan } of batches) {
-        // A write deletes and peeks by the whole key. A lookup reads by the whole key, and lists by its first two columns.
-        const columns = scansOf(plan, table).map((scan) => scan["Index Cond"]?.match(/\((prefix|folder|name) = /g).length ?? 0);
-        assert.deepEqual(columns, plan.Operation === "Insert" ? [3, 3] : [3, 2], `${start} table, after ${step}: ${JSON.stringify(scansOf(plan, table))}`);
-      }
+      await checkPlans(bucket, `${start} table, after ${step}`);
     }
     assert.deepEqual((await preparedOn(pool)).map((statement) => statement.custom_plans), Array(STATEMENTS).fill("0"));
+
+    await admin.query(`ANALYZE ${table}`);
+    await pool.query("DEALLOCATE ALL");
+    await checkPlans(bucket, `${start} table, with unnamed statements`);
   }
 }
