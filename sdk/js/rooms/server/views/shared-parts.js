@@ -12,15 +12,13 @@ class PatchText {
   }
 }
 
-/** @typedef {{ path: Path, patches: PatchText }} Comparison */
-
 const NO_PATCHES = new PatchText("", 0);
 
 /** Compares and serializes the views of one round. It processes each shareable part once, however many views contain it. */
 export class SharedParts {
   /** @type {Map<object, string>} */
   #texts = new Map();
-  /** The patches by new part, and then by old part. @type {Map<unknown, Map<unknown, Comparison[]>>} */
+  /** The patches by new part, old part and path. @type {Map<unknown, Map<unknown, Map<string, PatchText>>>} */
   #patches = new Map();
 
   /** @param {unknown} before @param {unknown} after */
@@ -62,14 +60,8 @@ export class SharedParts {
   /** Returns undefined unless both parts are shareable. @type {(before: unknown, after: unknown, path: Path) => PatchText | undefined} */
   #diffShared = (before, after, path) => {
     if (!isShareable(after) || !isShareable(before)) return undefined;
-    /** @type {Comparison[]} */
-    const known = entryOf(entryOf(this.#patches, after, () => new Map()), before, () => []);
-    const found = known.find((entry) => entry.path.length === path.length && entry.path.every((key, i) => key === path[i]));
-    if (found) return found.patches;
-
-    const patches = this.#diff(before, after, path);
-    known.push({ path, patches });
-    return patches;
+    const byPath = entryOf(entryOf(this.#patches, after, () => new Map()), before, () => new Map());
+    return entryOf(byPath, JSON.stringify(path), () => this.#diff(before, after, path));
   };
 
   /** Returns a value's JSON, or undefined if it has no shareable part, because JSON.stringify is then faster. @param {any} value @returns {string | undefined} */
