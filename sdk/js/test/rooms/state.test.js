@@ -4,6 +4,7 @@ import { until } from "../clock.js";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
+import { produce } from "immer";
 import { Room, copy, refuse } from "../../rooms/server/rooms.js";
 import { describeBuiltins, loadAlone } from "../typed.js";
 
@@ -226,7 +227,7 @@ test("an object at two paths gets one warning, and one that only moves gets none
   assert.deepEqual(room.warnings, []);
   for (const key of ["a", "b"]) await room.run(({ state }) => state.units[key] = state.list[0]);
   assert.equal(room.warnings.length, 1);
-  assert.match(room.warnings[0], /test\.act: state\.units\.a and state\.list\[0\] are the same object.*copy/);
+  assert.match(room.warnings[0], /test\.act: state\.list\[0\] and state\.units\.a are the same object.*copy/);
 });
 
 test("a constant that is changed without going through the state gets a warning", async () => {
@@ -272,7 +273,7 @@ test("a write through a variable reaches no other room through a spread constant
     assert.deepEqual(room.state.player, { hand: [i], stats: { wins: 1 } });
   }
   assert.deepEqual(NEW_PLAYER, { hand: [], stats: { wins: 0 } });
-  assert.match(rooms[1].warnings.join(), /state\.player is an object that an earlier function added .* undone/);
+  assert.match(rooms[1].warnings.join(), /state\.player is or contains an object that an earlier function added .* undone/);
 });
 
 test("a copy, an initial state and a migration lack the writes of a constant's first use", async () => {
@@ -321,4 +322,65 @@ test("a library that a function loads may add getters to a built-in prototype", 
   const room = loadAlone(Game), load = () => String.prototype.__defineGetter__("shout", function () { return `${this}!`; });
   assert.deepEqual(await room.run(async () => (await load(), "hi".shout)), { value: "hi!" });
   assert.deepEqual(await room.run(() => "again".shout), { value: "again!" });
+});
+
+test("an object that stays in one room and changes through a variable keeps its changes, and a copy never changes it", async () => {
+  const room = loadAlone(Game), other = loadAlone(Game), world = { bodies: [{ x: 0 }, { x: 0 }] };
+  for (let i = 0; i < 6; i++) await room.run(({ state }) => void (state.bodies = world.bodies, world.bodies[i % 2].x++));
+  assert.deepEqual([room.state.bodies, room.warnings], [[{ x: 3 }, { x: 3 }], []]);
+
+  const copies = [await room.run(() => copy(world.bodies)), await other.run(() => copy(world.bodies))];
+  assert.deepEqual([copies[0].value, copies[1].value, world.bodies], [[{ x: 3 }, { x: 3 }], [{ x: 0 }, { x: 0 }], [{ x: 3 }, { x: 3 }]]);
+});
+
+test("a constant that is changed through the state carries nothing to the next user of the same room", async () => {
+  const NEW_PLAYER = { hand: [] }, room = loadAlone(Game);
+  for (const user of ["ann", "bob"]) await room.run(({ state }) => (state[user] = { ...NEW_PLAYER }, state[user].hand.push(user)));
+  assert.deepEqual([room.state.ann, room.state.bob], [{ hand: ["ann"] }, { hand: ["bob"] }]);
+});
+
+test("a room's writes to a constant are undone even if other code has changed it since, or the function has failed", async () => {
+  const NEW_PLAYER = { bag: [] }, DECK = Array.from({ length: 52 }, (_, i) => i), [first, second] = [loadAlone(Game), loadAlone(Game)];
+  await first.run(({ state }) => (state.player = { ...NEW_PLAYER }, state.player.bag.push("secret")));
+  await second.run(({ state }) => void (NEW_PLAYER.bag.unshift("map"), state.player = { ...NEW_PLAYER }));
+  await first.run(({ state }) => (state.deck = DECK, state.deck.pop(), state.deck = state.deck.filter(Boolean), refuse("no")));
+  assert.deepEqual([second.state.player.bag.includes("secret"), DECK.length], [false, 52]);
+});
+
+test("a late write to a constant is undone although another room has used the constant meanwhile", async () => {
+  const EMPTY = [], room = loadAlone(Game, { functionTimeout: 1 }), [write, end] = [gate(), gate()];
+  let error;
+  room.run(async ({ state }) => (state.bag = EMPTY, await write, EMPTY.push("late"), await end)).catch((thrown) => error = thrown);
+  await until(() => error);
+  write.open();
+  await until(() => EMPTY.length);
+  await loadAlone(Game).run(({ state }) => void (state.bag = EMPTY));
+  end.open();
+  await until(() => !EMPTY.length);
+});
+
+test("a write through a variable fails both rooms that await with one constant", async () => {
+  const NEW_PLAYER = { bag: [] }, [first, second] = [loadAlone(Game), loadAlone(Game)], written = gate();
+  const outcomes = await Promise.allSettled([
+    first.run(async ({ state }) => (state.player = { ...NEW_PLAYER }, state.player.name = "ann", await written)),
+    second.run(async ({ state }) => {
+      const player = state.player = { ...NEW_PLAYER };
+      await null;
+      player.bag.push("secret");
+      written.open();
+    }),
+  ]);
+  assert.deepEqual([outcomes.map(({ status }) => status), first.state.player, NEW_PLAYER], [["rejected", "rejected"], undefined, { bag: [] }]);
+});
+
+test("a part of the state can be frozen, as a game's own Immer does with its results", async () => {
+  const room = loadAlone(Game);
+  await room.run((object) => {
+    object.state.list[0].id = 2;
+    object.state = produce(object.state, (draft) => void draft.units.orc.life--);
+    const { list } = object.state;
+    assert.deepEqual([Object.isFrozen(list), Object.isFrozen(list[0]), list.map(({ id }) => id)], [true, true, [2]]);
+    for (const write of [() => list.push(1), () => list[0].id = 3, () => delete list[0].id]) assert.throws(write, TypeError);
+  });
+  assert.deepEqual(room.state, { list: [{ id: 2 }], units: { orc: { life: 9 } } });
 });

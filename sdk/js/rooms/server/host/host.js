@@ -66,6 +66,7 @@ export class Host {
     this.#timeout = functionTimeout;
     /** @type {RoomContext} */
     this.context = {
+      id: Symbol(kind.name),
       isCopy: this.isCopy,
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",

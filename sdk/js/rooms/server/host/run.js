@@ -1,7 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { copyJSON } from "../../shared/json.js";
 import { encodeUse } from "../../shared/protocol.js";
-import { UNDONE } from "../state/added-objects.js";
 import { deepCopy } from "../state/copy.js";
 import { Draft } from "../state/draft.js";
 import { BuiltinWatch } from "../state/prototype-pollution.js";
@@ -30,6 +29,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
 /**
  * What a function can reach besides the room's Snapshot: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
  * @typedef {object} RoomContext
+ * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
@@ -280,7 +280,7 @@ export class Run {
 
   /** @param {unknown} value @param {string} name */
   copy(value, name) {
-    return deepCopy(value, name, this.hasEnded ? undefined : { added: this.#draft?.added, onUndo: () => this.warn("undone", `a part of the copied ${name} ${UNDONE}`) });
+    return deepCopy(value, name, this.hasEnded ? undefined : { added: this.#draft?.added, room: this.context.id });
   }
 
   /** Call it when the function has returned a promise. */
@@ -292,8 +292,7 @@ export class Run {
   /** @param {Promise<unknown>} running the function's promise. Its later writes to added objects are undone when it settles */
   timeOut(running) {
     this.hasTimedOut = true;
-    const restore = () => this.#draft?.added.restoreAgain();
-    running.then(restore, restore);
+    this.#draft?.added.timeOut(running);
   }
 
   /** @param {boolean} [hasSucceeded] */
@@ -304,7 +303,7 @@ export class Run {
 
   #openDraft() {
     if (this.#draft) return this.#draft;
-    this.#draft = new Draft(this.#before, this.builtins, (topic, text) => this.warn(topic, text));
+    this.#draft = new Draft(this.#before, this.context.id, this.builtins, (topic, text) => this.warn(topic, text));
     if (this.#hasAwaited) this.#draft.added.suspend();
     if (this.hasEnded) this.#draft.added.end(false);
     return this.#draft;

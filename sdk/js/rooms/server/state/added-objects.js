@@ -1,6 +1,7 @@
 // An object that a function adds to its state keeps its identity, so that `list.push(p); p.x = 1` works. It may be new or a module's
 // constant, and only a second use tells which. So its content is recorded when it is added. The first function leaves its writes in it,
-// and the next one that adds or copies it undoes them. From then on, it is restored whenever a function ends.
+// and the next one that adds it undoes them. From then on, it is restored whenever a function ends. An object that stays in one room, and
+// changes only through variables, never counts as a constant.
 //
 // While a function awaits, another room's may add the same constant. If it is unchanged, they share it, and a write that cannot be
 // attributed fails both. If it is changed, the second function gets a stand-in, which is a copy of the original.
@@ -24,11 +25,19 @@ const SCAN_BUDGET = 2000, FREE_SCANS = 4, SCAN_PER_READ = 2, MAX_FIELDS = 32;
 const MAX_HIDDEN = 100;
 
 const REMEDY = "assign copy(value) instead";
-export const UNDONE = "is an object that an earlier function added to a state and changed. It counts as a constant, so those changes were undone; " +
-  "add copy(value) to the state instead";
+const UNDONE = "is or contains an object that an earlier function added to a state and changed. It counts as a constant, so those changes " +
+  "were undone; add copy(value) to the state instead";
+/** How far from the end of the list a replaced array is looked for. */
+const MAX_UNLIST_SEARCH = 64;
 
 /** @param {string} path */
 const conflictError = (path) => new Error(`${path} is an object that two rooms use at the same time, and one changed it; ${REMEDY}`);
+
+/** `end` passes the mark on to the object's parts. @param {object} part */
+function markAsReadBack(part) {
+  const tracked = nodeOf(part) ? undefined : trackedOf(part);
+  if (tracked) tracked.wasReadBack = true;
+}
 
 /** The objects that one function has added to its state. */
 export class AddedObjects {
@@ -78,7 +87,7 @@ export class AddedObjects {
   /** Returns the record of an object that needs no `add`. @param {object} value */
   find(value) {
     const tracked = trackedOf(this.resolve(value));
-    return tracked && !tracked.parkedBy && this.owns(tracked) ? tracked : undefined;
+    return tracked && !tracked.unlistedBy && this.owns(tracked) ? tracked : undefined;
   }
 
   /**
@@ -88,7 +97,7 @@ export class AddedObjects {
    */
   add(object, path, replaced) {
     const old = Array.isArray(replaced) && !this.#standIns && !this.#hasAwaited ? trackedOf(replaced) : undefined;
-    if (old && old.original.length > MAX_FIELDS && !old.isConstant) this.#park(old);
+    if (old && old.original.length > MAX_FIELDS && !old.isConstant) this.#unlist(old);
     return this.#track(object, path, false, old && Array.isArray(object) ? commonPrefix(object, old.original) : 0);
   }
 
@@ -103,6 +112,7 @@ export class AddedObjects {
   read(value, path) {
     const object = this.#track(value, path, false);
     if (!isContainer(object)) return object;
+    markAsReadBack(object);
 
     this.#budget += SCAN_PER_READ;
     if (this.#budget >= this.#size || this.#hasAwaited && this.#held.slice(this.#readCount).some((tracked) => !this.owns(tracked))) this.#rescan(path);
@@ -119,7 +129,10 @@ export class AddedObjects {
   /** Call it when the function first awaits. */
   suspend() {
     this.#checkForeign();
-    for (const tracked of this.#held) if (tracked.isChanged) this.#markAsRead(tracked);
+    for (const tracked of this.#held) {
+      if (tracked.isChanged) this.#markAsRead(tracked);
+      else if (tracked.holders.length > 1) for (const holder of tracked.holders) holder.#markAsRead(tracked); // each may write through a variable
+    }
     this.#hasAwaited = true;
   }
 
@@ -140,6 +153,7 @@ export class AddedObjects {
     for (const tracked of this.#held) {
       if (!tracked.holders.includes(this)) continue;
       const isOwn = this.owns(tracked);
+      if (tracked.wasReadBack) forEachObject(tracked.original, markAsReadBack);
       if (isOwn && hasSucceeded && tracked.isConstant && this.#hasAwaited && tracked.isChanged) {
         this.#draft.warn("await", `${tracked.path?.()} is a shared object that changed during an async function. Other code could see that, ` +
           `and the object is now restored; ${REMEDY}`);
@@ -150,29 +164,36 @@ export class AddedObjects {
     }
   }
 
-  /** Undoes the writes of a function that kept running after `end`, except to objects that another function has added since. */
-  restoreAgain() {
-    for (const tracked of this.#held) if (!tracked.holders.length) tracked.restore();
+  /** Undoes the writes of a function that keeps running after `end`, once it settles. @param {Promise<unknown>} running */
+  timeOut(running) {
+    const originals = new Map(this.#held.map((tracked) => [tracked, tracked.original])); // a use in between adopts the late writes
+    const restore = () => {
+      for (const [tracked, original] of originals) {
+        tracked.original = original;
+        if (!tracked.holders.length) tracked.restore();
+      }
+    };
+    running.then(restore, restore);
   }
 
   /** @param {any} value @param {Path} path @param {boolean} isInStandIn @param {number} [start] the items before it are tracked @returns {any} */
   #track(value, path, isInStandIn, start = 0) {
+    const node = nodeOf(value);
+    if (node?.draft === this.#draft) return value;
     let object = this.resolve(value);
     const tracked = trackedOf(object);
-    if (tracked?.parkedBy === this) this.#unpark(tracked);
-    if (tracked && this.owns(tracked)) return object;
-    const node = nodeOf(value);
-    if (node?.draft === this.#draft || !isContainer(object)) return object;
+    if (tracked?.unlistedBy === this) this.#relist(tracked);
+    if (tracked && this.owns(tracked) || !isContainer(object)) return object;
 
     if (tracked?.holders.includes(this)) tracked.removeHolder(this); // another room has read it since this function awaited
-    if (tracked && !this.isOver) tracked.isConstant = true;
+    if (tracked && !this.isOver) tracked.isConstant = tracked.isConstantFor(this.#draft.room);
     const isTaken = tracked?.holders.length && (isInStandIn || tracked.hasDeepChanges());
     if (isTaken && !this.#hasAwaited && !this.isOver) this.#foreign.push({ object, content: shallowCopy(object), path });
     if (isTaken || node || this.isOver) {
-      object = this.#substitute(value, isTaken ? tracked?.original : object, path);
+      object = this.#substitute(value, isTaken ? tracked?.pristine : object, path);
     } else {
       if (tracked && !tracked.holders.length) this.#reuse(tracked, path);
-      this.#hold(tracked ?? new TrackedObject(object), path);
+      this.#hold(tracked ?? new TrackedObject(object, this.#draft.room), path);
     }
 
     return this.#trackParts(value, object, path, start);
@@ -193,10 +214,10 @@ export class AddedObjects {
 
   /** Prepares an object that an earlier function has added. @param {TrackedObject} tracked @param {Path} path */
   #reuse(tracked, path) {
-    if (tracked.undoFirstUse()) this.#draft.warn("undone", `${path()} ${UNDONE}`);
-    if (!tracked.isChanged) return;
-    this.#draft.warn("shared", `${path()} was assigned a shared object that has changed since its last use, so it may carry another room's data; ${REMEDY}`);
-    tracked.original = shallowCopy(tracked.object);
+    if (tracked.isConstant && tracked.undo()) this.#draft.warn("undone", `${path()} ${UNDONE}`);
+    if (tracked.reuse()) {
+      this.#draft.warn("shared", `${path()} was assigned a shared object that has changed since its last use, so it may carry another room's data; ${REMEDY}`);
+    }
   }
 
   /** @param {TrackedObject} tracked @param {Path} path */
@@ -216,20 +237,21 @@ export class AddedObjects {
     if (!tracked.readers.includes(this)) tracked.readers = tracked.readers.length ? [...tracked.readers, this] : this.#alone;
   }
 
-  /** Lets a replaced array be collected, since a loop may create thousands. If it is a constant, its next use settles it. @param {TrackedObject} tracked */
-  #park(tracked) {
-    const index = this.#held.lastIndexOf(tracked);
-    if (index < 0) return;
+  /** Lets a replaced array be collected, since a loop may create thousands. If it is a constant, its next use releases it. @param {TrackedObject} tracked */
+  #unlist(tracked) {
+    const index = this.#held.indexOf(tracked, -MAX_UNLIST_SEARCH);
+    if (index < 0 || tracked.isChanged) return;
+    tracked.wasReadBack = true;
     this.#held.splice(index, 1);
     if (index < this.#readCount) this.#readCount--;
     this.#size -= tracked.original.length;
-    tracked.parkedBy = this;
+    tracked.unlistedBy = this;
     tracked.showPrototype();
   }
 
   /** @param {TrackedObject} tracked */
-  #unpark(tracked) {
-    tracked.parkedBy = undefined;
+  #relist(tracked) {
+    tracked.unlistedBy = undefined;
     this.#held.push(tracked);
   }
 
@@ -237,7 +259,7 @@ export class AddedObjects {
   #substitute(value, content, path) {
     const standIn = shallowCopy(content);
     this.alias(value, standIn);
-    this.#hold(new TrackedObject(standIn), path);
+    this.#hold(new TrackedObject(standIn, this.#draft.room), path);
     return standIn;
   }
 
@@ -260,7 +282,8 @@ export class AddedObjects {
   /** Tracks what was attached to a tracked object, and returns the object's size. @param {object} object @param {Path} path */
   #scan(object, path) {
     return forEachObject(object, (part, key) => {
-      const replacement = this.#track(part, path, false);
+      const count = this.#held.length, replacement = this.#track(part, path, false);
+      if (this.#held.length > count) markAsReadBack(replacement);
       if (replacement !== part) Reflect.set(object, key, replacement);
     });
   }

@@ -68,8 +68,8 @@ Object.setPrototypeOf(ItemIterator.prototype, Object.getPrototypeOf([].values())
 export function fasterMethodsOf(nodeOf, unmark) {
   /** @type {Method} */
   function search(node, native, [wanted, ...rest]) {
+    if (typeof wanted !== "object" || !wanted) return native.call(node.content, wanted, ...rest);
     const content = node.ownContent(), { added } = node.draft, wantedNode = nodeOf(wanted);
-    if (typeof wanted !== "object" || !wanted) return native.call(content, wanted, ...rest);
     if (wantedNode?.draft === node.draft) return native.call(content, wantedNode, ...rest);
     return native.call(content.map((/** @type {unknown} */ slot) => added.resolve(unmark(slot))), added.resolve(wanted), ...rest);
   }
@@ -90,7 +90,7 @@ export function fasterMethodsOf(nodeOf, unmark) {
       /** @param {unknown[]} args */
       [name](...args) {
         const node = nodeOf(this);
-        return node && Array.isArray(node.base) ? method(node, native, args) : native.apply(this, args);
+        return node && !node.isLocked && Array.isArray(node.base) ? method(node, native, args) : native.apply(this, args);
       },
     };
     return [native, Object.freeze(replacement)]; // a client's key can lead to it

@@ -3,12 +3,12 @@ import { Added, DraftNode, nodeOf } from "./draft-node.js";
 import { trackedOf } from "./tracked-object.js";
 /** @import { AddedObjects } from "./added-objects.js" */
 
-/** The running function, constructor or migration that makes a copy. @typedef {{ added?: AddedObjects, onUndo?: () => void }} Copier */
+/** The function, constructor or migration that makes a copy. @typedef {{ added?: AddedObjects, room?: symbol }} Copier */
 
 /**
  * Returns a plain deep copy of a value, which may contain parts of a draft. It throws a TypeError if JSON cannot hold the value.
  * @param {unknown} root @param {string} name begins the path in an error
- * @param {Copier} [copier] without one, the copy is not a further use of an added object, and has the content that its function left
+ * @param {Copier} [copier] without one, the copy has whatever a function has left in an added object
  */
 export function deepCopy(root, name, copier) {
   /** @returns {never} */
@@ -17,13 +17,11 @@ export function deepCopy(root, name, copier) {
     throw new TypeError(`${name} has a value that JSON cannot hold`);
   }
 
-  /** Returns an object's content without the writes of other functions. @param {object} value */
+  /** Returns an object's content without the writes that other functions have made to a constant. It never changes the object. @param {object} value */
   function contentOf(value) {
     const object = copier?.added?.resolve(value) ?? value, tracked = trackedOf(object);
     if (!tracked || copier?.added?.owns(tracked)) return object;
-    if (tracked.holders.length) return tracked.original;
-    if (copier && tracked.undoFirstUse()) copier.onUndo?.();
-    return object;
+    return tracked.holders.length || copier && tracked.isConstantFor(copier.room) ? tracked.pristine : object;
   }
 
   /** @param {any} value @param {number} depth @param {boolean} isSlot whether it comes from a node's content @returns {unknown} */
@@ -32,7 +30,7 @@ export function deepCopy(root, name, copier) {
     if (depth > MAX_DEPTH) fail();
     if (isSlot && value instanceof Added) return copy(value.object, depth, false);
     const node = !isSlot ? nodeOf(value) : value instanceof DraftNode ? value : undefined;
-    const content = node ? node.content : isSlot ? value : contentOf(value), hasSlots = isSlot || Boolean(node);
+    const content = node ? node.children ? node.ownContent() : node.content : isSlot ? value : contentOf(value), hasSlots = isSlot || Boolean(node);
 
     if (Array.isArray(content)) return Array.from(content).map((item) => copy(item, depth + 1, hasSlots));
     if (!isRecord(content)) fail();

@@ -13,8 +13,10 @@ function show() {
   return shallowCopy(this);
 }
 
-// A frozen target would forbid the traps to report changes, so all proxies share these empty ones.
-const ARRAY_TARGET = Object.assign([], { [inspect.custom]: show }), OBJECT_TARGET = { [inspect.custom]: show };
+// The snapshot cannot be a proxy's target, because a frozen target forbids the traps to report changes.
+class ArrayTarget extends Array {}
+class RecordTarget {}
+for (const { prototype } of [ArrayTarget, RecordTarget]) Object.defineProperty(prototype, inspect.custom, { value: show });
 
 /** Returns the DraftNode behind a proxy, or undefined for any other object. @param {any} object @returns {DraftNode | undefined} */
 export function nodeOf(object) {
@@ -39,6 +41,10 @@ export class DraftNode {
   depth;
   /** Where the Sealer has met the node. @type {Place | undefined} */
   place;
+  /** The nodes of the parts that were read while `content` is `base`, so that reading copies nothing. @type {Map<string | number, DraftNode> | undefined} */
+  children;
+  /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */
+  isLocked = false;
   /** The last key at which a read found nothing. @type {string | undefined} */
   #missing;
   #parent;
@@ -54,19 +60,24 @@ export class DraftNode {
     this.#parent = parent;
     this.#key = key;
     /** @type {any} */
-    this.proxy = new Proxy(Array.isArray(base) ? ARRAY_TARGET : OBJECT_TARGET, this);
+    this.proxy = new Proxy(Array.isArray(base) ? new ArrayTarget() : new RecordTarget(), this);
   }
 
   /** Returns the content, which is no longer `base`. */
   ownContent() {
-    return this.content === this.base ? this.content = shallowCopy(this.base) : this.content;
+    if (this.content !== this.base) return this.content;
+    this.content = shallowCopy(this.base);
+    for (const [key, child] of this.children ?? []) this.content[key] = child;
+    this.children = undefined;
+    return this.content;
   }
 
   /** Returns what the function gets for a value of the content, and keeps a new node in its slot. @param {unknown} slot @param {string | number} key */
   read(slot, key) {
     if (typeof slot !== "object" || !slot || slot instanceof DraftNode || slot instanceof Added) return this.release(slot, key);
-    const node = new DraftNode(this.draft, slot, this, key);
-    this.ownContent()[key] = node;
+    const node = this.children?.get(key) ?? new DraftNode(this.draft, slot, this, key);
+    if (this.content === this.base) (this.children ??= new Map()).set(key, node);
+    else this.content[key] = node;
     return node.proxy;
   }
 
@@ -92,10 +103,11 @@ export class DraftNode {
     return new Added(value);
   }
 
-  /** @param {unknown} _ @param {string | symbol} key */
-  get(_, key) {
+  /** @param {object} target @param {string | symbol} key */
+  get(target, key) {
     if (key === NODE) return this;
     if (key === "__proto__") return undefined;
+    if (this.isLocked && Object.hasOwn(target, key)) return Reflect.get(target, key);
     const value = Reflect.get(this.content, key, this.proxy);
     if (typeof value === "function") {
       if (typeof key === "string") this.draft.builtins.arm(this.#pathTo(key));
@@ -106,9 +118,10 @@ export class DraftNode {
     return typeof value === "object" && Object.hasOwn(this.content, key) ? this.read(value, key) : value;
   }
 
-  /** @param {unknown} _ @param {string | symbol} key @param {unknown} value */
-  set(_, key, value) {
+  /** @param {any} target @param {string | symbol} key @param {unknown} value */
+  set(target, key, value) {
     if (key === "__proto__") throw new TypeError(`${this.#path()} ${FORBIDDEN_KEY}`);
+    if (this.isLocked) target[key] = value;
     this.ownContent()[key] = typeof key === "symbol" ? value : this.accept(value, key);
     return true;
   }
@@ -118,8 +131,9 @@ export class DraftNode {
     return key !== "__proto__" && key in this.content;
   }
 
-  /** @param {unknown} _ @param {string | symbol} key */
-  deleteProperty(_, key) {
+  /** @param {any} target @param {string | symbol} key */
+  deleteProperty(target, key) {
+    if (this.isLocked) delete target[key];
     return Reflect.deleteProperty(this.ownContent(), key);
   }
 
@@ -129,8 +143,9 @@ export class DraftNode {
 
   /** `Object.keys` calls this for each key, so an untouched part is reported as it is, frozen. @param {object} target @param {string | symbol} key */
   getOwnPropertyDescriptor(target, key) {
+    if (this.isLocked) return Reflect.getOwnPropertyDescriptor(target, key);
     if (!Object.hasOwn(this.content, key)) return undefined;
-    const slot = this.content[key], isLength = key === "length" && target === ARRAY_TARGET;
+    const slot = this.children?.get(String(key)) ?? this.content[key], isLength = key === "length" && Array.isArray(target);
     const value = slot instanceof DraftNode || slot instanceof Added ? this.release(slot, String(key)) : slot;
     return { value, writable: true, enumerable: !isLength, configurable: !isLength };
   }
@@ -139,16 +154,22 @@ export class DraftNode {
     return Reflect.getPrototypeOf(this.base);
   }
 
-  defineProperty() {
-    return false;
+  /** Allows only what `Object.freeze` and `Object.seal` do. @param {object} target @param {string | symbol} key @param {PropertyDescriptor} descriptor */
+  defineProperty(target, key, descriptor) {
+    return this.isLocked && !("value" in descriptor || descriptor.get || descriptor.set) && Reflect.defineProperty(target, key, descriptor);
   }
 
   setPrototypeOf() {
     return false;
   }
 
-  preventExtensions() {
-    return false;
+  /** Libraries such as Immer freeze their results, which may contain parts of the state. @param {any} target */
+  preventExtensions(target) {
+    if (this.isLocked) return true;
+    for (const key of Reflect.ownKeys(this.content)) target[key] = this.get(target, key);
+    Object.setPrototypeOf(target, this.getPrototypeOf());
+    this.isLocked = true;
+    return Reflect.preventExtensions(target);
   }
 
   /** The path at which the function first read this part. @returns {string} */

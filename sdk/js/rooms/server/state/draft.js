@@ -13,13 +13,15 @@ export class Draft {
   /** The state that the function has assigned. @type {{ object: object, proxy: object } | undefined} */
   #replacement;
 
-  /** @param {object} before @param {BuiltinWatch} builtins @param {(topic: string, warning: string) => void} warn */
-  constructor(before, builtins, warn) {
+  /** @param {object} before @param {symbol} room @param {BuiltinWatch} builtins @param {(topic: string, warning: string) => void} warn */
+  constructor(before, room, builtins, warn) {
+    this.room = room;
     this.builtins = builtins;
     this.warn = warn;
     /** @type {AddedObjects} */
     this.added = new AddedObjects(this);
     this.#root = new DraftNode(this, { state: before });
+    this.#root.ownContent();
   }
 
   /** @type {object} */

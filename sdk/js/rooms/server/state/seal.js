@@ -49,15 +49,27 @@ export class Sealer {
     return slot instanceof Added ? this.#sealAdded(slot.object, place) : slot;
   }
 
-  /** @param {DraftNode} node @param {Place} place */
+  /** @param {DraftNode} node @param {Place} place @returns {object} */
   #sealNode(node, place) {
     const { base, content } = node;
     if (node.place) return this.#sealAgain(node.place, place, false);
     node.place = place;
-    const copy = content === base ? base : this.#copy(content, place, node);
-    const result = copy === base || isShallowEqual(copy, base) ? base : Object.freeze(copy);
+    const copy = content === base ? this.#withChildren(node, place) : this.#copy(content, place, node);
+    const result = copy === base || content !== base && isShallowEqual(copy, base) ? base : Object.freeze(copy);
     if (place.depth > node.depth) checkDepth(result, place);
     return place.result = result;
+  }
+
+  /** Returns the base of a node that has had no write, or a copy if a child has changed. @param {DraftNode} node @param {Place} place @returns {object} */
+  #withChildren({ base, children }, place) {
+    let copy = base;
+    for (const [name, child] of children ?? []) {
+      const key = Array.isArray(base) ? Number(name) : name, part = this.#sealNode(child, { parent: place, key, depth: place.depth + 1, result: undefined });
+      if (part === child.base) continue;
+      if (copy === base) copy = shallowCopy(base);
+      copy[key] = part;
+    }
+    return copy;
   }
 
   /** @param {object} value @param {Place} place @returns {object} */
@@ -83,7 +95,7 @@ export class Sealer {
     if (!first.result) throw tooDeep(place);
     if (place.depth > first.depth) checkDepth(first.result, place);
     if (!isFrozen) {
-      this.#draft.warn("alias", `${pathOf(place)} and ${pathOf(first)} are the same object, but become two when the function ends; ` +
+      this.#draft.warn("alias", `${[pathOf(first), pathOf(place)].sort().join(" and ")} are the same object, but become two when the function ends; ` +
         "store an ID to refer to it, or use copy(value) if you want two");
     }
     return first.result;

@@ -10,33 +10,39 @@ const NOBODY = [];
 /** Returns the record of an object that a function of any room has added to its state. @param {object} object */
 export function trackedOf(object) {
   const tracked = Tag.of(object);
-  if (tracked?.parkedBy?.isOver) tracked.settle();
+  if (tracked?.unlistedBy?.isOver) tracked.endUnlisted();
   return tracked;
 }
 
 /** One level of an object that a function has added to its state, with what it takes to undo functions' writes to it. */
 export class TrackedObject {
-  /** Whether a second function has used the object, which shows that it is a constant. */
+  /** Whether a later use has shown that it is a constant. */
   isConstant = false;
+  /** Whether a function has reached it through the state, and not only through a variable. */
+  wasReadBack = false;
   /** The running functions that have added it. There are several only while some await. */
   holders = NOBODY;
-  /** The holders that have read it back from their state, or have written to it. */
+  /** The holders that may have written to it. */
   readers = NOBODY;
   /** Where a holder has added it. @type {(() => string) | undefined} */
   path;
   /** A holder that no longer lists it, and so will not release it. @type {AddedObjects | undefined} */
-  parkedBy;
+  unlistedBy;
   hidesPrototype = false;
   /** Where the Sealer has met it. @type {Place | undefined} */
   place;
   #prototype;
-  /** The content that its first function has left in it, if that differs from `original`. @type {any} */
-  #finished;
+  #room;
+  /** The content before and after the writes that its first room has left in it. @type {any} */
+  #before;
+  /** @type {any} */
+  #after;
 
-  /** @param {any} object */
-  constructor(object) {
+  /** @param {any} object @param {symbol} room the first to add it */
+  constructor(object, room) {
     this.object = object;
-    /** The content before any function wrote to it. */
+    this.#room = room;
+    /** The content when the holders added it. */
     this.original = shallowCopy(object);
     this.#prototype = Object.getPrototypeOf(object);
     Tag.attach(this);
@@ -46,12 +52,25 @@ export class TrackedObject {
     return !isShallowEqual(this.object, this.original);
   }
 
-  /** Reports whether the object or anything in it is changed. */
+  /** Reports whether a further use by a room shows that it is a constant. @param {symbol | undefined} room */
+  isConstantFor(room) {
+    return this.isConstant || this.wasReadBack || room !== this.#room;
+  }
+
+  /** The content without any function's writes, but with those that other code has made since. */
+  get pristine() {
+    const { object } = this;
+    if (this.holders.length) return this.#before ?? this.original;
+    if (!this.#before) return object;
+    return Array.isArray(object) ? undoInArray(object, this.#after, this.#before) : undoInRecord(object, this.#after, this.#before);
+  }
+
+  /** Reports whether a function has written to the object or anything in it. */
   hasDeepChanges() {
     /** @type {Set<TrackedObject>} */
     const all = new Set([this]);
     for (const each of all) {
-      if (each.isChanged) return true;
+      if (each.#before || each.isChanged) return true;
       forEachObject(each.object, (part) => {
         const known = trackedOf(part);
         if (known?.holders.length) all.add(known);
@@ -60,13 +79,23 @@ export class TrackedObject {
     return false;
   }
 
-  /** Undoes the writes of the first function, but not those that other code has made since. Reports whether there were any. */
-  undoFirstUse() {
-    const { object, original } = this, finished = this.#finished;
-    if (!finished) return false;
-    this.#finished = undefined;
-    this.isConstant = true;
-    reset(object, Array.isArray(object) ? undoInArray(object, finished, original) : undoInRecord(object, finished, original));
+  /** Accepts the current content as the original, and reports whether other code has changed it since the last function. */
+  reuse() {
+    const isChanged = !isShallowEqual(this.object, this.#after ?? this.original), pristine = this.#before && this.pristine;
+    if (!isChanged && !pristine) return false;
+    this.original = shallowCopy(this.object);
+    this.#before = pristine;
+    this.#after = pristine && this.original;
+    return isChanged;
+  }
+
+  /** Undoes the writes that the first room has left in it, and reports whether there were any. */
+  undo() {
+    const before = this.#before;
+    if (!before) return false;
+    reset(this.object, this.pristine);
+    this.original = before;
+    this.#before = this.#after = undefined;
     return true;
   }
 
@@ -86,16 +115,17 @@ export class TrackedObject {
     this.hidesPrototype = false;
   }
 
-  /** Does what the holder that parked it would have done at its end. */
-  settle() {
-    if (this.parkedBy) this.removeHolder(this.parkedBy);
-    this.parkedBy = undefined;
+  /** Does what the holder that has unlisted it would have done at its end. */
+  endUnlisted() {
+    if (this.unlistedBy) this.removeHolder(this.unlistedBy);
+    this.unlistedBy = undefined;
     if (!this.holders.length) this.keepChanges();
   }
 
-  /** Leaves a function's writes in the object, until another function uses it. */
   keepChanges() {
-    if (this.isChanged) this.#finished = shallowCopy(this.object);
+    if (!this.isChanged) return;
+    this.#before ??= this.original;
+    this.#after = shallowCopy(this.object);
   }
 
   restore() {
@@ -110,7 +140,7 @@ const without = (list, holder) => !list.length || list.length === 1 && list[0] =
 function undoInArray(now, finished, original) {
   const isAppended = isShallowEqual(now.slice(0, finished.length), finished);
   if (isAppended) return original.concat(now.slice(finished.length));
-  return finished.length === original.length ? now.map((item, i) => Object.is(item, finished[i]) ? original[i] : item) : now;
+  return finished.length === original.length ? now.map((item, i) => Object.is(item, finished[i]) ? original[i] : item) : original;
 }
 
 /** @param {Record<string, unknown>} now @param {Record<string, unknown>} finished @param {Record<string, unknown>} original */

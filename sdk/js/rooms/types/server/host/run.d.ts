@@ -41,6 +41,10 @@ export type Emitted = {
 };
 export type RoomContext = {
     /**
+     * distinguishes this load of the room, without keeping it in memory
+     */
+    id: symbol;
+    /**
      * whether the room is a copy in a dry run
      */
     isCopy: boolean;
@@ -77,6 +81,7 @@ export type RoomContext = {
 /**
  * What a function can reach besides the room's Snapshot: the names of rooms, events and tasks, the sessions, `ask`, and a run for late code.
  * @typedef {object} RoomContext
+ * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
