@@ -3,11 +3,12 @@
 import assert from "node:assert/strict";
 import pg from "pg";
 import { openPostgresPool, postgresBucket } from "../../sdk/js/backend/backend.js";
+import { PLAN_LIFETIME } from "../../sdk/js/backend/store/postgres-named.js";
 
 const OPTIONS = { max: 1, connectionTimeoutMillis: 30_000, query_timeout: 30_000, allowExitOnIdle: true };
 const COLUMNS = "(prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))";
-/** The statements for writes, for lookups and for the planner's settings. */
-const STATEMENTS = 3;
+/** The statements for writes and for lookups. */
+const STATEMENTS = 2;
 
 const newPool = (url, options) => new pg.Pool({ connectionString: url, ...OPTIONS, ...options });
 const preparedOn = async (pool) => (await pool.query("SELECT * FROM pg_prepared_statements")).rows;
@@ -24,10 +25,12 @@ async function useFile(bucket, folder = "room-1") {
 export async function namesDirectly(url, table) {
   for (const pool of [newPool(url), newPool(url, { pipeline: true }), openPostgresPool(pg, url, OPTIONS)]) {
     const settings = async () => (await pool.query("SELECT name, setting FROM pg_settings")).rows, before = await settings();
-    await useFile(postgresBucket(pool, { table }));
+    const bucket = postgresBucket(pool, { table });
+    for (let i = 0; i < PLAN_LIFETIME; i++) await useFile(bucket);
     const prepared = await preparedOn(pool);
     assert.equal(prepared.length, STATEMENTS);
-    for (const { generic_plans, custom_plans } of prepared) assert.ok(generic_plans > 1 && custom_plans === "0");
+    // The server makes five custom plans before it considers the generic one.
+    for (const { generic_plans, custom_plans } of prepared) assert.ok(generic_plans > PLAN_LIFETIME && custom_plans === "5");
     assert.deepEqual(await settings(), before);
   }
 }
@@ -44,17 +47,26 @@ export async function namesNothing(url, table) {
 export async function sharesPool(url, table) {
   const pool = newPool(url), copy = await import("../../sdk/js/backend/store/postgres-named.js?copy");
   const buckets = [postgresBucket(pool, { table }), postgresBucket(pool, { table: `${table}_2` })];
-  copy.useNamedStatements(pool);
   for (const bucket of [...buckets, ...buckets]) await useFile(bucket);
-  assert.equal((await preparedOn(pool)).length, 2 * STATEMENTS - 1);
+  assert.equal((await preparedOn(pool)).length, 2 * STATEMENTS);
 
-  const text = copy.named("SELECT $1::int AS n");
-  assert.deepEqual((await pool.query(text, [7])).rows, [{ n: 7 }]);
+  for (const { queryNamed } of [copy, await import("../../sdk/js/backend/store/postgres-named.js")]) {
+    assert.deepEqual((await queryNamed(pool, "SELECT $1::int AS n", [7])).rows, [{ n: 7 }]);
+  }
+  assert.equal((await preparedOn(pool)).length, 2 * STATEMENTS + 1);
+}
+
+export async function needsProcessID(url, table) {
+  const pool = newPool(url).on("connect", (client) => delete client.processID);
+  await useFile(postgresBucket(pool, { table }));
+  assert.deepEqual(await preparedOn(pool), []);
 }
 
 export async function passesStrings(url, table) {
+  let batches = 0;
   const textOnly = (query) => function (text, ...rest) {
     assert.equal(typeof text, "string");
+    if (text.startsWith('WITH "Calls"')) batches++;
     return query.call(this, text, ...rest);
   };
   class Client extends pg.Client {}
@@ -63,8 +75,15 @@ export async function passesStrings(url, table) {
   patched.query = textOnly(patched.query);
   const patchesClients = newPool(url).on("connect", (client) => client.query = textOnly(client.query));
 
-  for (const pool of [patched, patchesClients, newPool(url, { Client }), { query: textOnly(inner.query.bind(inner)) }]) {
+  class Pool extends pg.Pool {}
+  Pool.prototype.query = textOnly(pg.Pool.prototype.query);
+  const proxied = new Proxy(newPool(url), { get: (pool, key) => key === "query" ? textOnly(pool.query.bind(pool)) : pool[key] });
+  const subclassed = new Pool({ connectionString: url, ...OPTIONS }), adapter = { query: textOnly(inner.query.bind(inner)) };
+
+  for (const pool of [patched, patchesClients, newPool(url, { Client }), subclassed, proxied, adapter]) {
+    batches = 0;
     await useFile(postgresBucket(pool, { table }));
+    assert.equal(batches, 5);
   }
 }
 
@@ -95,7 +114,6 @@ export async function survivesRestore(url, table) {
   await pool.end();
 }
 
-/** pg takes the settings' ParseComplete for that of the statement, so a connection on which the statement failed must not be reused. */
 export async function survivesFailedParse(url, table) {
   const pool = newPool(url), admin = newPool(url), bucket = postgresBucket(pool, { table });
   await bucket.list("room-1");
@@ -128,6 +146,7 @@ async function watchPlans(pool, table) {
   await pool.query("LOAD 'auto_explain'; SET auto_explain.log_level = notice; SET auto_explain.log_format = json; SET auto_explain.log_min_duration = 0");
 
   return async (bucket, when) => {
+    plans.length = 0;
     await Promise.all([useFile(bucket), useFile(bucket, "room-2")]);
     const batches = plans.splice(0).filter((plan) => plan["Query Text"].startsWith('WITH "Calls"'));
     assert.equal(batches.length, 5);
@@ -153,14 +172,29 @@ export async function keepsIndexLookups(url, name) {
     for (const statement of statementsFor(table)) await admin.query(statement);
 
     const checkPlans = await watchPlans(pool, table);
-    const grow = (from, to) => `INSERT INTO ${table} SELECT '', 'other-' || i / 4, i, '' FROM generate_series(${from}, ${to}) i`;
-    for (const step of ["SELECT", grow(1, 10), grow(11, 20_000), `ANALYZE ${table}`, `TRUNCATE ${table}`, `VACUUM ANALYZE ${table}`, grow(1, 20_000)]) {
-      await admin.query(step);
-      await checkPlans(bucket, `${start} table, after ${step}`);
-    }
-    assert.deepEqual((await preparedOn(pool)).map((statement) => statement.custom_plans), Array(STATEMENTS).fill("0"));
+    const outlivePlans = async () => {
+      for (let i = 0; i < PLAN_LIFETIME; i += 5) await useFile(bucket); // five statements each
+    };
+    const cachePlans = async () => {
+      for (let i = 0; i < 7; i++) await useFile(bucket);
+    };
+    const countCustomPlans = async () => (await preparedOn(pool)).map((statement) => statement.custom_plans);
+    const grow = `INSERT INTO ${table} SELECT '', 'other-' || i / 4, i, '' FROM generate_series(1, 20000) i`;
 
-    await admin.query(`ANALYZE ${table}`);
+    // Each round caches plans for a small table, which then grows without an ANALYZE that would invalidate them.
+    for (const shrink of [[], [`TRUNCATE ${table}`, `VACUUM ANALYZE ${table}`]]) {
+      for (const statement of shrink) await admin.query(statement);
+      await cachePlans();
+      await admin.query(grow);
+      await outlivePlans();
+      const before = await countCustomPlans();
+      await checkPlans(bucket, `${start} table, grown after [${shrink}]`);
+      assert.deepEqual(await countCustomPlans(), before, "the checked plans must be the cached ones");
+      await admin.query(`ANALYZE ${table}`);
+      await checkPlans(bucket, `${start} table, analyzed after [${shrink}]`);
+    }
+
+    assert.equal((await preparedOn(pool)).length, STATEMENTS);
     await pool.query("DEALLOCATE ALL");
     await checkPlans(bucket, `${start} table, with unnamed statements`);
   }

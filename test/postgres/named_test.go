@@ -22,6 +22,7 @@ func TestNamedStatements(t *testing.T) {
 		{"are not used in statement mode", "namesNothing", through("single_statements")},
 		{"of two tables and SDKs share a pool", "sharesPool", server.URL},
 		{"are hidden from wrappers", "passesStrings", server.URL},
+		{"are not used without a process ID", "needsProcessID", server.URL},
 		{"may be discarded", "survivesDiscard", server.URL},
 		{"survive a new table and connection", "survivesRestore", server.URL},
 		{"survive a statement that cannot be parsed", "survivesFailedParse", server.URL},
@@ -33,7 +34,7 @@ func TestNamedStatements(t *testing.T) {
 	}
 }
 
-// A cached plan looks rows up by their key, whatever size and statistics the table had when the plan was made.
+// Once a table has grown, cached plans look rows up by their key, whatever size and statistics it had when they were first made.
 func TestCachedPlansStayIndexLookups(t *testing.T) {
 	t.Parallel()
 	harness.Check(t, runInJavaScript(t.Context(), "keepsIndexLookups", location{url: startServer(t).URL, table: "files"}))

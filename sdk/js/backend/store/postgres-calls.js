@@ -1,8 +1,6 @@
 // Runs several calls of a bucket in one statement. sdk/store/postgres_calls.go has equivalent statements, and
 // docs/internals/design/store.md explains them.
 
-import { named } from "./postgres-named.js";
-
 /**
  * @typedef {object} Call
  * @property {"create" | "delete" | "read" | "list"} op
@@ -45,14 +43,15 @@ const USE_LZ4 = "AND set_config('default_toast_compression', 'lz4', true) <> ''"
 /**
  * Returns the statement for reads and listings. Each of its rows has a call's number, followed by a file's content or a listed name. If
  * a file has more than $3 bytes, its row has only the call's number, negated. OFFSET 0 keeps the planner from turning the lookups into a
- * join, for which it could read the whole index.
+ * join, for which it could read the whole index. The redundant BETWEEN keeps it from scanning a table whose statistics know only one room.
  * @param {string} table
  */
 const lookups = (table) => `WITH "Calls" AS (${CALLS})
   SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
   FROM "Calls" c, LATERAL (SELECT data FROM ${table} WHERE (prefix, folder, name) = (c.prefix, c.folder, c.name) OFFSET 0) f WHERE c.op = 'read'
   UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
-  FROM "Calls" c, LATERAL (SELECT name FROM ${table} WHERE (prefix, folder) = (c.prefix, c.folder) OFFSET 0) f WHERE c.op = 'list'${ON_PRIMARY}`;
+  FROM "Calls" c, LATERAL (SELECT name FROM ${table} WHERE (prefix, folder) = (c.prefix, c.folder)
+    AND folder BETWEEN c.folder AND c.folder OFFSET 0) f WHERE c.op = 'list'${ON_PRIMARY}`;
 
 /**
  * Returns the statement for creates and deletes. It yields a row for each new file, with the call's number and the result of the subquery
@@ -99,9 +98,9 @@ export class CallRunner {
   /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
   constructor(table, query) {
     const writesWith = (/** @type {string} */ settings) => ({
-      peeking: named(writes(table, peek(table), settings)), blind: named(writes(table, "NULL::bytea", settings)),
+      peeking: writes(table, peek(table), settings), blind: writes(table, "NULL::bytea", settings),
     });
-    this.#lookups = named(lookups(table));
+    this.#lookups = lookups(table);
     this.#writes = { lz4: writesWith(USE_LZ4), plain: writesWith("") };
     this.#query = query;
   }

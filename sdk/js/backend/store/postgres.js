@@ -6,7 +6,7 @@ import { allowPeeks } from "./peek.js";
 import { Batches } from "./postgres-batches.js";
 import { CallRunner, ON_PRIMARY, asBuffer } from "./postgres-calls.js";
 import { abandon, cancelIfAbandoned } from "./postgres-cancel.js";
-import { useNamedStatements } from "./postgres-named.js";
+import { queryNamed } from "./postgres-named.js";
 import { Queue } from "../collections/queue.js";
 import { SetupError } from "./store.js";
 /** @import { CreateAndPeek } from "./peek.js" */
@@ -62,7 +62,7 @@ const statements = (table) => ({
 export function postgresBucket(pool, options = {}) {
   const { prefix, table } = checkArguments(pool, options), quoted = `"${table.replace(".", '"."')}"`, sql = statements(quoted);
   guardPool(pool);
-  const runner = new CallRunner(quoted, (text, ...values) => queryNow(pool, text, [prefix, ...values]));
+  const runner = new CallRunner(quoted, (text, ...values) => queryNow(pool, text, [prefix, ...values], { named: true }));
   const batches = new Batches(runner, (use) => inTurn(pool, use));
 
   /** @type {Promise<void> | undefined} */
@@ -191,7 +191,6 @@ function guardPool(pool) {
   // Ignore the error that the pool emits when it drops a broken idle connection. Without a listener, that error ends the process.
   if (!pool.listenerCount("error")) pool.on("error", () => {});
   if (pool.listeners?.("release").includes(cancelIfAbandoned) === false) pool.on("release", cancelIfAbandoned);
-  useNamedStatements(pool);
   const { max, connectionTimeoutMillis } = pool.options;
   if (max && !statementQueues.has(pool)) statementQueues.set(pool, new StatementQueue(max, connectionTimeoutMillis));
 
@@ -212,13 +211,13 @@ const query = (pool, text, values = []) => inTurn(pool, () => queryNow(pool, tex
 const inTurn = (pool, use) => statementQueues.get(pool)?.run(use) ?? use();
 
 /** @param {PostgresPool} pool @param {string} text @param {unknown[]} values */
-async function queryNow(pool, text, values) {
+async function queryNow(pool, text, values, { named = false } = {}) {
   // Allow one retry after a read-only error for each idle connection, and one more. A Pool of pg closes a connection whose statement has
   // failed, and after a switchover all of its connections may lead to a standby.
   const maxDiscarded = (Object(pool).idleCount ?? 0) + 1;
   for (let failures = 0, discarded = 0; ;) {
     try {
-      const { rows } = await pool.query(text, values);
+      const { rows } = await (named ? queryNamed(pool, text, values) : pool.query(text, values));
       if (!Array.isArray(rows)) throw new SetupError("the pool's query returned no rows; make it resolve to { rows }, as pg does");
       return rows;
     } catch (cause) {
