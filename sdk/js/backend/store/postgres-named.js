@@ -27,8 +27,10 @@ const names = new Map();
 export async function queryNamed(pool, text, values) {
   if (unnamedPools.has(pool) || !("idleCount" in pool && hasOriginalQuery(pool))) return pool.query(text, values);
 
-  const client = await pool.connect(), ignore = () => {};
-  client.on("error", ignore); // the statement fails too, but an unhandled event would end the process
+  // An error fails the statement too, but an unhandled event would end the process. It can come before a promise would resolve.
+  const ignore = () => {}, client = await new Promise((resolve, reject) => {
+    pool.connect((/** @type {unknown} */ error, /** @type {any} */ acquired) => error ? reject(error) : resolve(acquired.on("error", ignore)));
+  });
   const release = (/** @type {unknown} */ error = undefined) => {
     client.off("error", ignore);
     client.release(error);
