@@ -384,3 +384,29 @@ test("a part of the state can be frozen, as a game's own Immer does with its res
   });
   assert.deepEqual(room.state, { list: [{ id: 2 }], units: { orc: { life: 9 } } });
 });
+
+test("a constant that a function has changed and then frozen carries nothing into another room", async () => {
+  for (const end of [() => {}, () => refuse("no")]) {
+    const EMPTY = { cards: [] }, other = loadAlone(Game);
+    await loadAlone(Game).run(({ state }) => (state.hand = EMPTY, state.hand.cards.push("secret"), Object.freeze(state.hand.cards), end()));
+    await other.run(({ state }) => void Object.assign(state, { hand: { ...EMPTY }, copied: copy(EMPTY) }));
+    assert.deepEqual([other.state.hand, other.state.copied], [{ cards: [] }, { cards: [] }]);
+  }
+});
+
+test("a function that settles after its timeout leaves a room's own object alone", async () => {
+  const room = loadAlone(Game, { functionTimeout: 1 }), list = [], late = gate();
+  let error;
+  room.run(({ state }) => (state.own = list, late)).catch((thrown) => error = thrown);
+  await until(() => error);
+  await room.run(({ state }) => void (state.own = list, list.push(1)));
+  late.open();
+  await until(() => true);
+  assert.deepEqual(list, [1]);
+});
+
+test("a default that two users of a room change through a variable gets a warning", async () => {
+  const DEFAULT = { items: [] }, room = loadAlone(Game);
+  for (const user of ["ann", "bob"]) await room.run(({ state }) => void (state[user] = { ...DEFAULT }).items.push(user));
+  assert.match(room.warnings.join(), /state\.bob was assigned a shared object that has changed/);
+});

@@ -158,20 +158,18 @@ export class AddedObjects {
         this.#draft.warn("await", `${tracked.path?.()} is a shared object that changed during an async function. Other code could see that, ` +
           `and the object is now restored; ${REMEDY}`);
       }
+      const { path } = tracked;
       tracked.removeHolder(this);
-      if (isOwn && hasSucceeded && !tracked.isConstant) tracked.keepChanges();
+      if (isOwn && hasSucceeded && !tracked.isConstant) tracked.keepChanges(path);
       else if (isOwn) tracked.restore();
     }
   }
 
   /** Undoes the writes of a function that keeps running after `end`, once it settles. @param {Promise<unknown>} running */
   timeOut(running) {
-    const originals = new Map(this.#held.map((tracked) => [tracked, tracked.original])); // a use in between adopts the late writes
+    const contents = new Map(this.#held.map((tracked) => [tracked, tracked.pristine])); // a use in between adopts the late writes
     const restore = () => {
-      for (const [tracked, original] of originals) {
-        tracked.original = original;
-        if (!tracked.holders.length) tracked.restore();
-      }
+      for (const [tracked, content] of contents) if (tracked.isConstantFor(this.#draft.room)) tracked.rewind(content);
     };
     running.then(restore, restore);
   }
@@ -187,7 +185,7 @@ export class AddedObjects {
 
     if (tracked?.holders.includes(this)) tracked.removeHolder(this); // another room has read it since this function awaited
     if (tracked && !this.isOver) tracked.isConstant = tracked.isConstantFor(this.#draft.room);
-    const isTaken = tracked?.holders.length && (isInStandIn || tracked.hasDeepChanges());
+    const isTaken = tracked?.holders.length ? isInStandIn || tracked.hasDeepChanges() : tracked?.isConstant && tracked.isFrozenWithChanges;
     if (isTaken && !this.#hasAwaited && !this.isOver) this.#foreign.push({ object, content: shallowCopy(object), path });
     if (isTaken || node || this.isOver) {
       object = this.#substitute(value, isTaken ? tracked?.pristine : object, path);
@@ -215,8 +213,8 @@ export class AddedObjects {
   /** Prepares an object that an earlier function has added. @param {TrackedObject} tracked @param {Path} path */
   #reuse(tracked, path) {
     if (tracked.isConstant && tracked.undo()) this.#draft.warn("undone", `${path()} ${UNDONE}`);
-    if (tracked.reuse()) {
-      this.#draft.warn("shared", `${path()} was assigned a shared object that has changed since its last use, so it may carry another room's data; ${REMEDY}`);
+    if (tracked.reuse() || !tracked.isConstant && tracked.wasChangedElsewhere(path)) {
+      this.#draft.warn("shared", `${path()} was assigned a shared object that has changed since its last use, so it may carry another room's or user's data; ${REMEDY}`);
     }
   }
 

@@ -37,6 +37,8 @@ export class TrackedObject {
   #before;
   /** @type {any} */
   #after;
+  /** @type {string | undefined} */
+  #changedAt;
 
   /** @param {any} object @param {symbol} room the first to add it */
   constructor(object, room) {
@@ -50,6 +52,15 @@ export class TrackedObject {
 
   get isChanged() {
     return !isShallowEqual(this.object, this.original);
+  }
+
+  get isFrozenWithChanges() {
+    return this.#before !== undefined && Object.isFrozen(this.object);
+  }
+
+  /** Reports whether its room has changed it through a variable while it was in another place. @param {() => string} path */
+  wasChangedElsewhere(path) {
+    return this.#changedAt !== undefined && this.#changedAt !== path();
   }
 
   /** Reports whether a further use by a room shows that it is a constant. @param {symbol | undefined} room */
@@ -122,14 +133,25 @@ export class TrackedObject {
     if (!this.holders.length) this.keepChanges();
   }
 
-  keepChanges() {
+  /** @param {() => string} [path] where the function has added it */
+  keepChanges(path) {
     if (!this.isChanged) return;
+    this.#changedAt = this.wasReadBack ? undefined : path?.();
     this.#before ??= this.original;
     this.#after = shallowCopy(this.object);
   }
 
+  /** A frozen object cannot be restored, so later functions get a stand-in for it. */
   restore() {
-    reset(this.object, this.original);
+    if (Object.isFrozen(this.object)) this.keepChanges();
+    else reset(this.object, this.original);
+  }
+
+  /** Discards every change since the object had this content, unless a function holds it now. @param {object} content */
+  rewind(content) {
+    this.original = content;
+    this.#before = this.#after = undefined;
+    if (!this.holders.length) this.restore();
   }
 }
 
