@@ -6,5 +6,5 @@ import "embed"
 //
 //go:embed client/*.js client/package.json client/README.md client/types
 //go:embed backend/*.js backend/*/*.js backend/package.json backend/README.md backend/types
-//go:embed rooms/*/*.js rooms/server/*/*.js rooms/package.json rooms/README.md rooms/types
+//go:embed rooms/*/*.js rooms/*/*/*.js rooms/package.json rooms/README.md rooms/types
 var Packages embed.FS
