@@ -9,6 +9,8 @@ import { LinkPool } from "./pool.js";
 
 /** Maps a kind's function, such as `game.match`, to the links that its hooks and stores share. @type {WeakMap<object, LinkPool>} */
 export const pools = new WeakMap();
+/** @type {WeakMap<object, Link>} */
+export const linksOfHandles = new WeakMap();
 
 /** The proxies' prototype. Vue's `reactive` skips objects with a tag, and Svelte's `$state` skips those with a custom prototype. */
 const OPAQUE = { [Symbol.toStringTag]: "Trunkline" };
@@ -36,10 +38,11 @@ export const withAnyName = (known, make, made = new Map()) => new Proxy(Object.s
  */
 const expectsValue = (listener) => listener.length > 0 && !/\[native code\]\s*\}\s*$/.test(String(listener));
 
-/** @param {Link} link @param {(link: Link, name: string, input: unknown) => Promise<unknown>} call */
-function handleOf(link, call) {
+/** @param {string} id @param {Link} link @param {(link: Link, name: string, input: unknown) => Promise<unknown>} call */
+function handleOf(id, link, call) {
   const on = link.on.bind(link);
   const handle = withAnyName({
+    id,
     get state() { return link.snapshot.state; },
     get status() { return link.snapshot.status; },
     get waiting() { return link.snapshot.waiting; },
@@ -55,6 +58,7 @@ function handleOf(link, call) {
     },
     close: () => link.close(),
   }, (name) => (/** @type {unknown} */ input) => call(link, name, input));
+  linksOfHandles.set(handle, link);
   return handle;
 }
 
@@ -89,7 +93,7 @@ export function gameOf({ user = "", identity = { user }, version, scope, dial, c
       const name = nameOf(kind, id), known = rooms.get(name);
       if (known && !known.link.isClosing) return known.handle;
 
-      const link = makeLink(id), handle = handleOf(link, call);
+      const link = makeLink(id), handle = handleOf(id, link, call);
       link.open();
       link.on("", () => link.isClosing && rooms.get(name)?.link === link && rooms.delete(name));
       rooms.set(name, { link, handle });

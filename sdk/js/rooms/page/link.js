@@ -8,8 +8,14 @@ import { INTERNAL, JOIN_FAILED, MAX_CALL, REFUSED, TRY_LATER, WINDOW } from "../
 
 /**
  * A session in a room, which sends reliable messages.
- * @typedef {{ send(text: string, how?: { unreliable: boolean }): unknown, close(): Promise<void>, status?: string, buffered?: number }} Connection
+ * @typedef {object} Connection
+ * @property {(data: string | Uint8Array, how?: { unreliable: boolean }) => unknown} send
+ * @property {() => Promise<void>} close
+ * @property {string} [status]
+ * @property {number} [buffered]
+ * @property {(name: string, value: unknown) => boolean} [input] sends an input, or returns false if the name is not one
  */
+/** Gets the events of a session. @typedef {Pick<Link, "receive" | "sync" | "noteConnection" | "end" | "snapshot" | "isClosing">} Listener */
 /** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
 /** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
 /**
@@ -85,6 +91,7 @@ export class Link {
 
   /** @param {string} call @param {unknown} value @returns {Promise<unknown>} */
   call(call, value) {
+    if (this.#connection?.input?.(call, value)) return Promise.resolve();
     return new Promise((resolve, reject) => {
       const json = JSON.stringify({ call, input: checkJSON(value, "input") });
       if (new TextEncoder().encode(json).length > MAX_CALL - ENVELOPE) throw new RangeError("input exceeds 256 KiB");
@@ -107,11 +114,10 @@ export class Link {
     this.#awaitedSync = this.#sendNumbered();
   }
 
-  /** @param {string} text a message of the room */
-  receive(text) {
+  /** @param {string | Uint8Array} text a message of the room, which converts to a string @param {Down} [message] */
+  receive(text, message = JSON.parse(`${text}`)) {
     if (this.snapshot.status === "closed") return;
-    /** @type {Down} */
-    const { sync = 0, version, life, deleted, viewFailed, view, patches = [], events = [], replies = [] } = JSON.parse(text);
+    const { sync = 0, version, life, deleted, viewFailed, view, patches = [], events = [], replies = [] } = message;
     const isValid = sync === this.#awaitedSync; // either the awaited answer, or an ordinary message while none is awaited
     if (isValid && sync) {
       this.#awaitedSync = 0;

@@ -1,5 +1,7 @@
 import { CloseError } from "@trunkline/backend";
+import { matchmakerOf } from "../shared/matching.js";
 import { REFUSED, nameOf } from "../shared/protocol.js";
+import { PACKET } from "../shared/realtime/protocol.js";
 import { answer } from "./host/ask.js";
 import { recordBuiltins } from "./state/prototype-pollution.js";
 import { needsNoCommit, receiveMessage } from "./calls/client-calls.js";
@@ -7,6 +9,7 @@ import { DryRun, checkDryRunOption } from "./host/dry-run.js";
 import { Host, isCopy } from "./host/host.js";
 import { inspect, isInspection } from "./host/inspector.js";
 import { Kind } from "./host/kind.js";
+import { matchmakerFor } from "./matching/matchmaker.js";
 import { MAX_TIMEOUT_MS } from "./options.js";
 import { receiveFailure, receivePost } from "./host/posts.js";
 import { RecentErrors } from "./host/recent-errors.js";
@@ -66,8 +69,17 @@ export function handlersOf(rooms, options = {}) {
   recordBuiltins();
   const reporter = new Reporter(log, onError, inspect ? new RecentErrors() : undefined);
   const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], inspect, reporter, maxMessage: options.maxMessage };
-  const typed = [...names].map(([Class, name]) => [name, handlersOfKind(new Kind(name, Class, names), settings)]);
+  const kinds = [...names].map(([Class, name]) => new Kind(name, Class, names));
+  const matchmakers = kinds.filter(({ seats }) => seats).map((kind) => matchmakerKindOf(kind, rooms));
+  const typed = [...kinds, ...matchmakers].map((kind) => [kind.name, handlersOfKind(kind, settings)]);
   return { kinds: { ...rooms, ...Object.fromEntries(typed) } };
+}
+
+/** @param {Kind} kind @param {Rooms} rooms */
+function matchmakerKindOf({ name, seats, version }, rooms) {
+  const own = matchmakerOf(name);
+  if (Object.hasOwn(rooms, own)) throw new TypeError(`quick match for ${name} needs the kind ${own}; rename yours`);
+  return new Kind(own, matchmakerFor(seats, version), new Map());
 }
 
 /** Returns the options that are left for @trunkline/backend. @template {TypedOptions} Given @param {Given} options @returns {Omit<Given, keyof TypedOptions>} */
@@ -91,6 +103,7 @@ function handlersOfKind(kind, settings) {
       data.host.publisher.refresh(session);
     },
     message({ data }, session, message) {
+      if (message[0] === PACKET) return data.host.simulation?.receive(session, message);
       data.host.presence.noteActivity(session);
       const handled = receiveMessage(data.host, session, message);
       return kind.needsCreate ? handled.then(() => data.host.presence.admitWaiting()) : handled;
@@ -111,8 +124,8 @@ function handlersOfKind(kind, settings) {
 }
 
 /** @param {Host} host */
-function save({ record, kind, room, settings }) {
-  const content = record.encode();
+function save({ record, kind, room, settings, simulation }) {
+  const content = record.encode(simulation?.inputs.save());
   if (content.length > LARGE_ROOM && !kind.isIncremental) {
     settings.reporter.warn(kind.name, "large", `each commit of room ${JSON.stringify(room.name)} writes over ${content.length >> 10} KiB; ` +
       "add `static incremental = true` to its class to write only the changes");
@@ -132,14 +145,16 @@ function load(kind, room, settings) {
   const id = room.name.slice(kind.name.length + 1);
   if (room.name !== nameOf(kind.name, id)) throw new CloseError(REFUSED, "not-found"); // "lobby:" would be a second "lobby"
 
-  const host = new Host(kind, room, id, settings), { record, instance } = host;
+  const host = new Host(kind, room, id, settings), { record, instance, simulation } = host;
   room.data = { host };
-  room.skipCommitWhen((_, data) => needsNoCommit(host, data));
+  room.skipCommitWhen((_, data) => data[0] === PACKET || needsNoCommit(host, data));
   host.tasks.resume();
   if (!kind.tickEvery) return;
 
   /** @param {number} elapsed */
-  const tick = (elapsed) => record.online.length && host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true });
+  const tick = (elapsed) => record.online.length && (
+    simulation?.step() ?? host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true })
+  );
   if (!host.isCopy) room.every(kind.tickEvery, tick);
   else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => tick(elapsed)));
 }

@@ -15,7 +15,7 @@ import { isolatedCopy, noteRefusal, runOf } from "./host/run.js";
 const CODE = /^[\x20-\x7e]{1,100}$/;
 
 /** The ID of the room whose constructor is running, so that the initial values of its fields can use `this.id`. */
-let constructedID = "";
+export let constructedID = "";
 
 /** @param {RoomClass} Class @param {string} id */
 export function construct(Class, id) {

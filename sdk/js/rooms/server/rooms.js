@@ -7,8 +7,10 @@ export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
 export { caller, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
+export { RealtimeRoom, input } from "./realtime-room.js";
 export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./host/run.js";
+export { seats } from "./seats.js";
 export { serve } from "./serve.js";
 export { task } from "./task.js";
 
@@ -18,6 +20,7 @@ export { task } from "./task.js";
 /** @typedef {import("./call.js").CallOptions} CallOptions */
 /** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
+/** @typedef {import("./seats.js").Seats} Seats */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
 /** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */

@@ -5,6 +5,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError } from "@trunkline/backend";
 import { startApp } from "@trunkline/backend/testing";
 import { gameOf, withAnyName } from "../page/game.js";
+import { withMatch } from "../page/match.js";
+import { RealtimeConnection } from "../page/realtime/connection.js";
+import { matchmakerOf } from "../shared/matching.js";
 import { TRY_LATER, nameOf } from "../shared/protocol.js";
 import { connectServer } from "./server-client.js";
 import { handlersOf, withoutTypedOptions } from "./handlers.js";
@@ -12,8 +15,8 @@ import { describePost } from "./host/posts.js";
 import { TestTasks } from "./testing-tasks.js";
 /** @import { Handlers } from "@trunkline/backend" */
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
-/** @import { Connection, Link } from "../page/link.js" */
-/** @import { Game, RoomClass, ServerClient } from "../shared/types.js" */
+/** @import { Connection, Link, Listener } from "../page/link.js" */
+/** @import { PlayableGame, RoomClass, ServerClient } from "../shared/types.js" */
 /** @import { Host } from "./host/host.js" */
 /** @import { TaskInfo } from "./tasks/runner.js" */
 /** @import { Loaded, TypedOptions, Rooms } from "./handlers.js" */
@@ -89,20 +92,20 @@ class Release {
 class KitConnection {
   /** @type {Player | undefined} */
   #player;
-  /** The messages that were sent before the join. @type {string[]} */
+  /** The messages that were sent before the join. @type {(string | Uint8Array)[]} */
   #early = [];
   #joining;
   #join;
   #link;
 
-  /** @param {() => Promise<Player>} join @param {Link} link */
+  /** @param {() => Promise<Player>} join @param {Listener} link */
   constructor(join, link) {
     this.#join = join;
     this.#link = link;
     this.#joining = this.#connect();
   }
 
-  /** @param {string} text */
+  /** @param {string | Uint8Array} text */
   send(text) {
     if (this.#player) this.#player.post(text);
     else this.#early.push(text);
@@ -133,13 +136,13 @@ class KitConnection {
   #attach(player) {
     const link = this.#link;
     this.#player = player;
-    player.on("message", (message) => link.receive(String(message)));
+    player.on("message", (message) => link.receive(message));
     player.on("gap", () => link.sync());
     player.on("lost", () => link.sync());
     player.on("close", ({ code, message }) => this.#onClose(code, message));
 
     link.noteConnection(true, undefined);
-    for (const message of player.received) link.receive(String(message)); // events of `join` may have come first
+    for (const message of player.received) link.receive(message); // events of `join` may have come first
     for (const text of this.#early.splice(0)) player.post(text);
   }
 }
@@ -179,18 +182,18 @@ export class TestGame {
    * Opens a new page for a user, and returns its game object, as `connect` would.
    * @param {User} user an ID such as "ann", or the claims of a token
    * @param {{ version?: number, region?: string }} [options] `region` is what `caller()` reports for this page, "local" by default
-   * @returns {Game<R>}
+   * @returns {PlayableGame<R>}
    */
   as(user, { version, region } = {}) {
-    return gameOf({
+    return withMatch(gameOf({
       user: typeof user === "string" ? user : user?.user,
       version,
       dial: (room) => (link) => {
         this.#links.add(link);
-        return new KitConnection(() => this.app.join(room, user, { region }), link);
+        return new RealtimeConnection(link, (listener) => new KitConnection(() => this.app.join(room, user, { region }), listener), { isStepped: true });
       },
-      call: (link, name, input) => this.#finish(`the call ${name}`, link.call(name, input)),
-    });
+      call: (link, name, input) => RealtimeConnection.of(link)?.isInput(name) ? link.call(name, input) : this.#finish(`the call ${name}`, link.call(name, input)),
+    }), (joining) => this.#finish("a match", joining));
   }
 
   /**
@@ -199,7 +202,8 @@ export class TestGame {
    * @returns {{ target: string, method: string, args: any[], region: string }[]}
    */
   get posts() {
-    return this.app.posts.map(({ target, data, region }) => ({ target, ...describePost(data), region }));
+    const matchmakers = Object.keys(this.#release.rooms).map(matchmakerOf).filter((kind) => !Object.hasOwn(this.#release.rooms, kind));
+    return this.app.posts.filter(({ target }) => !matchmakers.includes(target.split(":")[0])).map(({ target, data, region }) => ({ target, ...describePost(data), region }));
   }
 
   /** Waits until all posts have arrived, including those that they cause. */
@@ -272,7 +276,8 @@ export class TestGame {
   }
 
   /**
-   * Runs a room's `tick` `count` times (once by default), each with exactly `tickEvery` as the elapsed time.
+   * Runs a room's `tick` `count` times (once by default), each with exactly `tickEvery` as the elapsed time. In a real-time room, each
+   * tick applies the next input of every user.
    * @param {keyof R & string} kind @param {string} [id] @param {number} [count]
    */
   async tick(kind, id = "", count = 1) {

@@ -14,6 +14,7 @@ import { checkJSON } from "./json.js";
  * @property {string} [life] the value that the room has sent. It keeps a later room of the same name from running the page's calls again
  * @property {string} [call]
  * @property {unknown} [input]
+ * @property {1} [frames] in a sync: a real-time room may send binary frames instead of patches
  */
 
 /**
@@ -34,6 +35,7 @@ import { checkJSON } from "./json.js";
  * @property {boolean} [viewFailed] whether the user's view throws. It holds until the next such field or the answer to a sync
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
+ * @property {import("./realtime/protocol.js").StreamStart} [realtime] comes with the view that starts a stream of frames
  * @property {EventMessage[]} [events]
  * @property {Reply[]} [replies]
  */

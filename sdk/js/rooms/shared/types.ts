@@ -2,7 +2,9 @@
 
 import type { WaitReason } from "@trunkline/client";
 import type { Call } from "../server/call.js";
+import type { Input } from "../server/realtime-room.js";
 import type { Room, RoomEvent } from "../server/room.js";
+import type { Seats } from "../server/seats.js";
 import type { Refusal } from "./errors.js";
 
 /** What a room's class may define besides its calls, events and methods: its state and version, and hooks such as `view` and `join`. */
@@ -25,7 +27,7 @@ export interface Definition {
   alarm?(): unknown;
   /** Runs while a user is online, and gets the milliseconds since its last run. */
   tick?(elapsed: number): unknown;
-  /** The milliseconds between two ticks, 1,000 by default. */
+  /** The milliseconds between two ticks: 1,000 by default, or 50 in a `RealtimeRoom`. */
   tickEvery?: number;
   /** Runs for each post of this room that its target has refused, or that has not arrived within a day. */
   postFailed?(failure: FailedPost): unknown;
@@ -105,6 +107,9 @@ type Calls<R> = {
   [Name in keyof R as R[Name] extends Call<any, any> ? Name : never]:
     R[Name] extends Call<infer Input, infer Result> ? PageCall<Input, Value<Result>, CodesOf<Result> | JoinCodes<R> | CommonCode> : never;
 };
+/** The value of each input of a real-time room, by name. */
+export type InputValues<R> = { [Name in keyof R as R[Name] extends Input<any> ? Name : never]: R[Name] extends Input<infer Value> ? Value : never };
+type Senders<Values> = { [Name in keyof Values]: (...value: undefined extends Values[Name] ? [value?: Values[Name]] : [value: Values[Name]]) => void };
 type Events<R> = { [Name in keyof R as R[Name] extends RoomEvent<any> ? Name : never]: R[Name] extends RoomEvent<infer Data> ? Data : never };
 
 /** What a page sees of a room: the read-only result of its `view`, or null if it has none. */
@@ -125,7 +130,7 @@ export interface Snapshot<Shown = any> {
 }
 
 /** A room in a component: its calls, its events, and what the page knows of it. */
-export type UsedRoom<R> = Calls<R> & Snapshot<View<R>> & {
+export type UsedRoom<R> = Calls<R> & Senders<InputValues<R>> & Snapshot<View<R>> & {
   /** Calls the listener at each event, until the returned function is called. */
   on<Name extends keyof Events<R>>(event: Name, listener: (data: Events<R>[Name]) => void): () => void;
 };
@@ -138,8 +143,14 @@ export interface RoomStore<R> {
   subscribe(listener: (room: UsedRoom<R>) => void): () => void;
 }
 
+declare const roomType: unique symbol;
+
 /** A page's connection to a room: the room's calls, events, state and status, and the means to await the join, subscribe and leave. */
 export type Handle<R> = UsedRoom<R> & {
+  /** Only lets `smooth` infer the room's type. */
+  readonly [roomType]?: R;
+  /** The room's ID, with which others can join it. */
+  readonly id: string;
   /** Resolves with the first view, and rejects if the user cannot join. */
   readonly joined: Promise<View<R>>;
   /**
@@ -163,3 +174,42 @@ export type Game<Rooms> = { readonly [Kind in keyof Rooms as Rooms[Kind] extends
   /** Closes all of the game's rooms, including those of hooks and stores. */
   close(): Promise<void>;
 };
+
+/** The entry point of a kind that has `seats`. */
+export interface MatchEntrance<R> extends Entrance<R> {
+  /**
+   * Joins the fullest open room in the player's region, or a new one, and resolves with its handle. Only players with the same key, such as
+   * a game mode, meet. A key has up to 20 letters, digits, hyphens and underscores.
+   */
+  match(key?: string): Promise<Handle<R>>;
+}
+
+type HasSeats<R> = { [Name in keyof R]-?: R[Name] extends Seats ? 0 extends 1 & R[Name] ? never : true : never }[keyof R];
+
+/** A `Game` from @trunkline/rooms/play, in which the kinds with `seats` have `match`. */
+export type PlayableGame<Rooms> = Game<Rooms> & {
+  readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? true extends HasSeats<Instance<Rooms[Kind]>> ? Kind : never : never]:
+    MatchEntrance<Instance<Rooms[Kind]>>;
+};
+
+type Mutable<T> = T extends object ? { -readonly [Key in keyof T]: Mutable<T[Key]> } : T;
+
+/** The options of `smooth`. */
+export interface SmoothOptions<R, Own> {
+  /** The names of the numeric fields to interpolate, anywhere in the view, such as `["x", "y"]`. */
+  interpolate?: readonly string[];
+  /** Like `interpolate`, for angles in radians, which turn the shorter way. */
+  angles?: readonly string[];
+  /** How far the picture stays behind the newest view, in milliseconds. The default is 100, or two ticks if that is more. */
+  delay?: number;
+  /** Returns the player's own entity, which must be an object in the view, or undefined. */
+  own?(view: View<R>): Own | undefined;
+  /** For each input to predict, the function that applies it to the own entity on the server. */
+  predict?: { [Name in keyof InputValues<R>]?: (own: Mutable<Own>, value: InputValues<R>[Name]) => unknown };
+}
+
+/**
+ * Sends the inputs that are held now, once per tick, and returns the view to draw, or undefined before the first one. Call it for each
+ * animation frame, with that frame's time.
+ */
+export type Smoothed<R> = (now: number, inputs?: Partial<InputValues<R>>) => View<R> | undefined;

@@ -1,15 +1,14 @@
 // Decodes the messages that pages send to a typed room, validates and runs their calls, and stores and publishes the replies.
 
 import { CloseError } from "@trunkline/backend";
-import { Refusal } from "../../shared/errors.js";
-import { checkJSON } from "../../shared/json.js";
 import { MAX_CALL, REFUSED } from "../../shared/protocol.js";
 import { mayNameBuiltin } from "../state/prototype-pollution.js";
 import { isFirstIncarnation, resumeFirstIncarnation } from "./first-incarnation.js";
 import { Replies } from "./replies.js";
+import { validate } from "./validate.js";
 import { FunctionError } from "../host/reporter.js";
 import { callerOf, currentRun } from "../host/run.js";
-/** @import { StandardSchemaV1 } from "@standard-schema/spec" */
+import { isThenable } from "../host/timeout.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Outcome, Reply, Up } from "../../shared/protocol.js" */
 /** @import { Host } from "../host/host.js" */
@@ -61,14 +60,15 @@ async function handleResent(host, session, messages) {
 }
 
 /** @param {Host} host @param {Session} session @param {Up} message */
-async function handleMessage(host, session, { page, n, settled, acked, call, input }, hasSafeInput = false) {
+async function handleMessage(host, session, { page, n, settled, acked, call, input, frames }, hasSafeInput = false) {
   const { replies } = host.record, { user } = session;
   replies.confirm(user, page, settled);
   unsavedReplies.get(session)?.confirm(user, page, settled);
   if (n === undefined) return acked === true && settled === lastNumbers.get(session) ? session.markAcknowledged() : undefined;
   lastNumbers.set(session, n);
   if (call === undefined) {
-    return host.publish({ session, sync: n, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
+    const stream = frames ? host.simulation?.subscribe(session, n, page) : undefined;
+    return host.publish({ session, sync: n, stream, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
   }
 
   /** @type {Outcome} */
@@ -122,7 +122,7 @@ function decode(text) {
  */
 function runCall(host, session, { name, input, hasSafeInput, onStart }) {
   const { instance, record, presence, rateLimits } = host, call = instance.calls.get(name), kickCode = presence.kickCodeOf(session);
-  if (!call) return { refused: "unknown-call" };
+  if (!call) return { refused: "unknown-call", ...instance.inputs.has(name) && { detail: `${name} is an input; import connect from @trunkline/rooms/play` } };
   if (kickCode) return { refused: kickCode };
   // In an existing room, refuse the call of a user who is not online, because that user has not passed `join`.
   if (record.phase === "present" && !record.online.includes(session.user)) return { refused: name === "create" ? "exists" : "not-found" };
@@ -131,29 +131,8 @@ function runCall(host, session, { name, input, hasSafeInput, onStart }) {
 
   const action = () => {
     onStart();
-    return call.schema ? withValid(call.schema, input, (value) => call.run(value)) : call.run(undefined);
+    const value = call.schema && validate(call.schema, input);
+    return isThenable(value) ? Promise.resolve(value).then((settled) => call.run(settled)) : call.run(value); // a synchronous call must not yield
   };
   return host.runIfPresent({ name, action, caller: callerOf(session), access: call.isUnsaved ? "unsaved" : "write", returns: true, hasSafeInput });
-}
-
-/**
- * Validates an input and passes it to `use`. With a synchronous schema it does not yield, so no other room runs in the middle of a call.
- * @param {StandardSchemaV1} schema @param {unknown} input @param {(value: unknown) => unknown} use
- */
-function withValid(schema, input, use) {
-  try {
-    checkJSON(input, "input"); // a schema may let any key and any depth pass
-  } catch (error) {
-    throw new Refusal("invalid-input", /** @type {Error} */ (error).message);
-  }
-
-  const result = schema["~standard"].validate(input);
-  return "then" in result ? result.then((settled) => use(valueOf(settled))) : use(valueOf(result));
-}
-
-/** @param {StandardSchemaV1.Result<unknown>} result */
-function valueOf(result) {
-  if (!result.issues) return result.value;
-  const [{ path = [], message }] = result.issues, keys = path.map((part) => String(typeof part === "object" ? part.key : part));
-  throw new Refusal("invalid-input", `${["input", ...keys].join(".")}: ${message}`);
 }

@@ -31,7 +31,7 @@ export class DryRun {
 
   /** Runs the views, and optionally a join, and reports their failures. It leaves the copy as it was loaded. @param {boolean} joins */
   async run(joins) {
-    const host = this.#host, { record, instance } = host, { state, online, phase, alarmAt, tasks } = host.snapshot;
+    const host = this.#host, { record, instance } = host, { state, online, phase, admitted, alarmAt, tasks } = host.snapshot;
     if (phase !== "present") return;
 
     for (const user of online.slice(0, MAX_VIEWERS)) {
@@ -42,7 +42,7 @@ export class DryRun {
     if (joins && instance.object.join) await this.#join();
 
     // The ticks must not see the effects of a made-up join.
-    Object.assign(record, { state, online, phase });
+    Object.assign(record, { state, online, phase, admitted });
     host.alarm.set(alarmAt, tasks);
     host.hasReadPlaceholder = false;
   }
@@ -97,6 +97,7 @@ export class DryRun {
   async #join() {
     const host = this.#host, { record, instance } = host, user = record.online.at(-1);
     const visitor = user === undefined || instance.object.leave ? this.#stranger() : this.#online(user);
+    if (visitor.online !== record.online && host.seating?.refusalOf(STRANGER)) return;
     host.hasReadPlaceholder = false;
     try {
       const { refused } = await host.run({ name: "join", action: () => instance.object.join?.(), ...visitor });

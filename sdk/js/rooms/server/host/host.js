@@ -8,6 +8,9 @@ import { storeOnceCreated } from "../calls/first-incarnation.js";
 import { Presence } from "./presence.js";
 import { checkView } from "../views/check.js";
 import { Publisher, checkEvents } from "../views/publisher.js";
+import { Seating } from "../matching/seating.js";
+import { captureView } from "../realtime/capture.js";
+import { Simulation } from "../realtime/simulation.js";
 import { RoomRecord } from "../storage/record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
 import { Run, callerOf } from "./run.js";
@@ -95,6 +98,10 @@ export class Host {
     this.presence = new Presence(this, settings.rejoinWait);
     /** @type {TaskRunner} */
     this.tasks = new TaskRunner(this);
+    /** @type {Simulation | undefined} */
+    this.simulation = kind.realtime && new Simulation(this, kind.realtime);
+    /** @type {Seating | undefined} */
+    this.seating = kind.seats ? new Seating(this, id, kind.seats) : undefined;
     this.publisher = new Publisher(room, this.snapshot, { version: kind.version, life: this.record.incarnation }, {
       viewerOf: (snapshot) => (session, before) => this.#viewOf(snapshot, callerOf(session), before),
       watch: (showAll) => this.#watchViews(showAll),
@@ -103,8 +110,8 @@ export class Host {
 
   /** @returns {Snapshot} */
   get snapshot() {
-    const { state, online, tasks, phase } = this.record;
-    return { state, online, tasks, phase, alarmAt: this.alarm.time };
+    const { state, online, tasks, phase, admitted } = this.record;
+    return { state, online, tasks, phase, admitted, alarmAt: this.alarm.time };
   }
 
   /**
@@ -137,6 +144,7 @@ export class Host {
 
   /** Publishes the room's current state to its pages. @param {Omit<Change, "snapshot">} [extra] */
   publish(extra) {
+    this.seating?.update();
     this.publisher.add({ snapshot: this.snapshot, ...extra });
   }
 
@@ -196,7 +204,7 @@ export class Host {
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
       if (run.access !== "read") checkResult(value);
       if (run.events.length) checkEvents(run.events, this.settings.maxMessage);
-      if (run.access === "write") this.#apply(run);
+      if (run.access === "write") this.#apply(run, Boolean(step.mirror));
       hasSucceeded = true;
       return { value };
     } catch (error) {
@@ -237,9 +245,9 @@ export class Host {
   /**
    * Applies a run's effects to the room, and publishes any change with the run's events. If a check fails, for example because the state
    * is not JSON, it throws and has changed nothing.
-   * @param {Run} run
+   * @param {Run} run @param {boolean} isRealtime whether the change can wait for the next checkpoint
    */
-  #apply(run) {
+  #apply(run, isRealtime) {
     const { room, record } = this, before = this.snapshot, state = run.finishState();
     const movesAlarm = run.alarmAt !== before.alarmAt, changesTasks = run.tasks !== before.tasks || run.isDeleting;
     if (movesAlarm && run.alarmAt !== null && !this.instance.object.alarm) throw new Error("alarmAt is set, but the class has no function alarm; add it");
@@ -251,13 +259,14 @@ export class Host {
     for (const { target, data, region } of run.posts) room.post(target, data, { region });
     record.state = state;
     record.online = run.online;
+    record.admitted = run.admitted;
     record.phase = run.isDeleting ? "deleted" : run.name === "create" ? "present" : before.phase;
     this.isUsed = true;
 
-    const showsChange = state !== before.state || run.online !== before.online || movesAlarm || record.phase !== before.phase;
+    const showsChange = state !== before.state || run.online !== before.online || movesAlarm || record.phase !== before.phase || run.admitted !== before.admitted;
     const publishes = showsChange || run.events.length || run.posts.length;
     if (publishes || changesTasks) this.effects++;
-    if (publishes) this.publish({ events: run.events, kicked: run.kicks.map(({ user }) => user) });
+    if (publishes) this.publish({ events: run.events, kicked: run.kicks.map(({ user }) => user), isCheckpointed: isRealtime && !run.isDeleting });
     if (changesTasks) this.tasks.advance();
     for (const { user, code } of run.kicks) this.presence.kick(user, code);
   }
@@ -268,7 +277,7 @@ export class Host {
     const invocation = { name: "view", caller: viewer, access: "read" };
     const run = new Run(this.context, snapshot, invocation);
     try {
-      const view = run.enter(() => checkView(this.instance.object.view?.(), before)) ?? null;
+      const view = run.enter(() => (this.simulation ? captureView : checkView)(this.instance.object.view?.(), before)) ?? null;
       return { view, isPersonal: run.hasReadCaller };
     } catch (error) {
       throw new FunctionError(this.kind.name, invocation, error);

@@ -1,7 +1,10 @@
 import { nameOf } from "../../shared/protocol.js";
 import { Call } from "../call.js";
 import { checkCount } from "../options.js";
+import { RealtimeSettings } from "../realtime/settings.js";
+import { Input, RealtimeRoom } from "../realtime-room.js";
 import { Room, RoomEvent, construct } from "../room.js";
+import { Seats } from "../seats.js";
 import { adopt, runOf } from "./run.js";
 import { Task, definitionOf } from "../task.js";
 /** @import { Definition, RoomClass } from "../../shared/types.js" */
@@ -31,14 +34,21 @@ export class Kind {
     const sample = construct(Class, "");
     checkMembers(Class.name, sample);
     this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
+    this.realtime = sample instanceof RealtimeRoom ? new RealtimeSettings(Class.name, sample) : undefined;
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
-    this.tickEvery = sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0;
+    this.tickEvery = this.realtime?.tickEvery ?? (sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0);
     /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
-    this.isOptimistic = Reflect.get(Class, "optimistic") === true;
+    this.isOptimistic = Reflect.get(Class, "optimistic") === true || Boolean(this.realtime);
     this.isIncremental = Reflect.get(Class, "incremental") === true;
     this.hasPostFailed = Boolean(sample.postFailed);
     /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;
+
+    const seats = Object.values(sample).filter((member) => member instanceof Seats);
+    if (seats.length > 1) throw new TypeError(`${Class.name} has several fields with seats; keep one`);
+    if (seats.length && this.needsCreate) throw new TypeError(`${Class.name} has both seats and create, but quick match opens rooms without create; set the room up in join`);
+    /** How many users a room admits, or 0 for a kind without seats. */
+    this.seats = seats[0]?.count ?? 0;
   }
 
   /**
@@ -64,6 +74,8 @@ export class Kind {
 export class Instance {
   /** @type {Map<unknown, Call<unknown, unknown>>} */
   calls = new Map();
+  /** @type {Map<string, Input<unknown>>} */
+  inputs = new Map();
   /** @type {Map<string, CheckedDefinition>} */
   tasks = new Map();
   /** The field name of each event and task. @type {Map<object, string>} */
@@ -75,6 +87,8 @@ export class Instance {
     this.firstState = object.state ?? {};
     for (const [name, member] of Object.entries(object)) {
       if (member instanceof Call) this.calls.set(name, member);
+      if (member instanceof Input) this.inputs.set(name, member);
+      if (member instanceof Seats) adopt(member, context);
       const definition = definitionOf(member);
       if (definition) this.tasks.set(name, definition);
       if (definition || member instanceof RoomEvent) this.memberNames.set(member, name);
@@ -121,8 +135,9 @@ const isTaken = (name, names) => names.includes(name) || name in Object.prototyp
 function checkMembers(className, object) {
   for (const [name, member] of Object.entries(object)) {
     if (name === "create" && member instanceof Call && member.isUnsaved) throw new TypeError(`${className}.create cannot be unsaved`);
-    const isTakenForCall = member instanceof Call && (isTaken(name, TAKEN_BY_HANDLES) || HOOKS.includes(name));
-    const isTakenForTask = member instanceof Task && (name === "create" || HOOKS.includes(name));
+    if (member instanceof Input && !(object instanceof RealtimeRoom)) throw new TypeError(`${className}.${name} is an input, so the class must extend RealtimeRoom`);
+    const isTakenForCall = (member instanceof Call || member instanceof Input) && (isTaken(name, TAKEN_BY_HANDLES) || HOOKS.includes(name));
+    const isTakenForTask = (member instanceof Task || member instanceof Input) && (name === "create" || HOOKS.includes(name));
     if (name in Room.prototype || isTakenForCall || isTakenForTask) {
       const advice = name === "alarmAt" ? "assign it in a function, such as join" : "rename it";
       throw new TypeError(`${className} cannot have its own ${name}, because that name has a meaning in all rooms; ${advice}`);

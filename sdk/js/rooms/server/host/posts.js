@@ -52,6 +52,7 @@ export async function receivePost(host, data, from) {
  * @param {Host} host @param {PostFailure} failure
  */
 export async function receiveFailure(host, { target, data, reason, detail }) {
+  if (target === host.seating?.matchmaker) return; // the game did not send it
   /** @type {FailedPost} */
   const failed = { target, reason, detail, ...describePost(data) };
   const retry = encodeUse("postFailed", [failed]); // encoded now, because the function may modify its argument

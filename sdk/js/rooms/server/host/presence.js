@@ -44,7 +44,8 @@ export class Presence {
     if (record.phase === "missing") return this.#awaitCreate(session);
 
     const online = Object.freeze([...record.online, user]);
-    const { refused } = await this.#host.run({ name: "join", action: () => instance.object.join?.(), caller: callerOf(session), online });
+    const action = () => this.#host.seating?.refusalOf(user) ?? instance.object.join?.();
+    const { refused } = await this.#host.run({ name: "join", action, caller: callerOf(session), online });
     if (refused && this.#absent.size) throw new CloseError(TRY_LATER, "The room is waiting for its users to reconnect");
     if (refused) throw new CloseError(REFUSED, refused);
   }

@@ -73,6 +73,12 @@ export class Reporter {
     this.#log.warn(`trunkline: ${source}: ${printable(text)}`);
   }
 
+  /** Logs a problem that is not an exception, and lists it in the inspector. @param {ErrorContext} context @param {string} text */
+  note(context, text) {
+    this.#log.warn(printable(`trunkline: ${context.function} in room ${JSON.stringify(context.room)} ${text}`));
+    this.recent?.add(context, text);
+  }
+
   /**
    * Calls `onError` without waiting for it, so that a slow or broken tracker cannot affect the room.
    * @param {unknown} error @param {ErrorContext} context what is known unless the error names its function

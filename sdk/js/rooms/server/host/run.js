@@ -7,12 +7,13 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../../shared/protocol.js" */
 /** @import { RoomClass } from "../../shared/types.js" */
+/** @import { Mirror } from "../realtime/mirror.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
 
 /**
- * An immutable snapshot of a room between two functions.
- * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Snapshot
+ * An immutable snapshot of a room between two functions. `admitted` lists the users who may join while the room's seats are closed.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase, admitted?: readonly string[] }} Snapshot
  */
 /** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
 /** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
@@ -22,6 +23,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
  * @property {Caller} [caller]
  * @property {Access} [access]
  * @property {boolean} [isTask] whether the function is one of a task's handlers
+ * @property {Mirror} [mirror] replaces the draft in a real-time room's ticks and inputs
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
@@ -142,9 +144,11 @@ export class Run {
   #alarmAt;
   /** @type {Draft | undefined} */
   #draft;
+  #mirror;
+  #admitted;
 
   /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
-  constructor(context, { state, online, alarmAt, tasks }, { name, caller = {}, access = "write", depth = 0, isTask = false }) {
+  constructor(context, { state, online, alarmAt, tasks, admitted }, { name, caller = {}, access = "write", depth = 0, isTask = false, mirror }) {
     this.name = name;
     this.depth = depth;
     this.context = context;
@@ -155,6 +159,8 @@ export class Run {
     this.#online = online;
     this.#alarmAt = alarmAt;
     this.#before = state;
+    this.#mirror = mirror;
+    this.#admitted = admitted;
   }
 
   /** Calls a function with this run as the current one. @template T @param {() => T} action */
@@ -165,6 +171,11 @@ export class Run {
   get caller() {
     this.hasReadCaller = true;
     return this.#caller;
+  }
+
+  /** Lets one run serve the inputs of several users. @param {Caller} caller */
+  actAs(caller) {
+    this.#caller = caller;
   }
 
   /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */
@@ -183,6 +194,17 @@ export class Run {
     return this.#alarmAt;
   }
 
+  get admitted() {
+    this.hasReadRoom = true;
+    return this.#admitted;
+  }
+
+  /** @param {readonly string[] | undefined} users */
+  admit(users) {
+    this.#requireWrite("open or close the seats");
+    this.#admitted = users;
+  }
+
   /** The sessions of the online users. A view cannot use them, because it is not updated when sessions change. */
   get sessions() {
     if (this.access !== "unsaved") this.#requireWrite("use this.sessions");
@@ -192,12 +214,12 @@ export class Run {
 
   get state() {
     this.hasReadRoom = true;
-    return this.access === "write" ? this.#openDraft().state : this.#before;
+    return this.access === "write" ? this.#writable.state : this.#before;
   }
 
   set state(state) {
     this.#requireWrite("replace the state");
-    this.#openDraft().state = state;
+    this.#writable.state = state;
   }
 
   /** @param {number | null} time */
@@ -256,7 +278,9 @@ export class Run {
 
   /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
   finishState() {
-    return this.#draft?.finish() ?? this.#before;
+    if (!this.#mirror) return this.#draft?.finish() ?? this.#before;
+    this.#mirror.open(this.#before);
+    return this.#mirror.seal((topic, text) => this.warn(topic, text));
   }
 
   /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
@@ -299,6 +323,12 @@ export class Run {
   end(hasSucceeded = false) {
     this.hasEnded = true;
     this.#draft?.added.end(hasSucceeded);
+    if (!hasSucceeded) this.#mirror?.discard();
+  }
+
+  /** @returns {{ state: object }} */
+  get #writable() {
+    return this.#mirror?.open(this.#before) ?? this.#openDraft();
   }
 
   #openDraft() {

@@ -1,7 +1,7 @@
 /** @import { TrackedObject } from "./tracked-object.js" */
 
 /** A base class whose subclasses add their fields to an existing object. */
-class Existing {
+export class Existing {
   /** @param {object} object */
   constructor(object) {
     return object;

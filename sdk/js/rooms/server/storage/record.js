@@ -10,6 +10,7 @@ import { Replies } from "../calls/replies.js";
 import { isolatedCopy } from "../host/run.js";
 /** @import { Definition } from "../../shared/types.js" */
 /** @import { Instance, Kind } from "../host/kind.js" */
+/** @import { SavedInputs } from "../realtime/inputs.js" */
 /** @import { SavedRateLimits } from "../calls/rate-limits.js" */
 /** @import { SavedReceipts } from "../calls/receipts.js" */
 /** @import { SavedReplies } from "../calls/replies.js" */
@@ -37,6 +38,9 @@ import { isolatedCopy } from "../host/run.js";
  * @property {number | null} [alarmAt] the game's alarm, while tasks share the SDK's alarm with it
  * @property {SavedReceipts} [serverCalls] since format 2
  * @property {SavedRateLimits} [rateLimits] in either format. Older releases drop them, as they did on every load
+ * @property {readonly string[]} [admitted] since format 3: the users who may join, while the seats are closed
+ * @property {string} [region] in any format: where quick match offers the room
+ * @property {SavedInputs} [inputs] in any format
  */
 
 /** Runs a function of the game under its name. @typedef {<T>(name: string, action: () => T) => T} Attempt */
@@ -46,8 +50,8 @@ const ADVICE = {
   migrateBack: "deploy the later release, or add migrateBack(saved, version) to this one and deploy it again, which also works after a failed release",
 };
 
-/** A room has format 2 only while it has tasks or receipts, so that an older release can load it otherwise, and drops neither. */
-const PLAIN_FORMAT = 1, FORMAT = 2;
+/** A room has the oldest format that holds its content, so that an older release either loads it whole or rejects it. */
+const PLAIN_FORMAT = 1, TASKS_FORMAT = 2, FORMAT = 3;
 const START = Buffer.from('{"typedRoom":');
 
 /** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
@@ -85,15 +89,20 @@ export class RoomRecord {
     this.alarmAt = saved.alarmAt ?? null;
     this.receipts = new Receipts(saved.serverCalls);
     this.rateLimits = new RateLimits(calls, saved.rateLimits);
+    this.admitted = kind.seats ? saved.admitted : undefined;
+    this.region = saved.region;
+    /** As of the load. */
+    this.appliedInputs = saved.inputs;
   }
 
-  encode() {
-    const { incarnation: life, phase, online, tasks, alarmAt } = this, state = phase === "missing" ? undefined : this.state;
-    const serverCalls = this.receipts.save(), typedRoom = tasks.length || serverCalls ? FORMAT : PLAIN_FORMAT;
+  /** @param {SavedInputs} [inputs] */
+  encode(inputs) {
+    const { incarnation: life, phase, online, tasks, alarmAt, admitted, region } = this, state = phase === "missing" ? undefined : this.state;
+    const serverCalls = this.receipts.save(), typedRoom = admitted ? FORMAT : tasks.length || serverCalls ? TASKS_FORMAT : PLAIN_FORMAT;
     /** @type {Saved} */
     const saved = {
       typedRoom, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online),
-      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(),
+      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(), admitted, region, inputs,
     };
     return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);
   }

@@ -7,6 +7,7 @@ import { Views } from "./views.js";
 /** @import { Room, Session } from "@trunkline/backend" */
 /** @import { Down, Reply } from "../../shared/protocol.js" */
 /** @import { Emitted, Snapshot } from "../host/run.js" */
+/** @import { FrameStream } from "../realtime/frame-stream.js" */
 /** @import { Viewer } from "./views.js" */
 
 /**
@@ -18,6 +19,8 @@ import { Views } from "./views.js";
  * @property {Session} [session] the receiver of `replies` and `sync`
  * @property {Reply[]} [replies]
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
+ * @property {FrameStream} [stream] replaces the patches after that sync
+ * @property {boolean} [isCheckpointed] the change hurries no commit, and is sent by the next `showTick`
  */
 /** Events and replies that reveal nothing uncommitted. @typedef {Pick<Change, "events" | "session" | "replies">} Notice */
 /**
@@ -25,6 +28,8 @@ import { Views } from "./views.js";
  * @typedef {object} Subscriber
  * @property {unknown} [view] the view that the page currently has
  * @property {Snapshot} [snapshot] what that view shows
+ * @property {FrameStream} [stream]
+ * @property {boolean} [isDelivered] whether the stream's last frame was reliable
  * @property {boolean} [viewFailed] whether the page was told that its view throws
  * @property {Down} [owed] the answers that the page gets with its next view
  */
@@ -33,6 +38,7 @@ import { Views } from "./views.js";
  * @property {(snapshot: Snapshot) => Viewer} viewerOf
  * @property {(showAll: () => void) => void} watch runs one round of views, and reports its exception
  */
+/** @typedef {{ snapshot: Snapshot, isTick: boolean, isDeleted: boolean, sender: Sender }} Round */
 
 /** The pause before a view that has thrown is tried again. */
 const RETRY_MS = 1000;
@@ -93,6 +99,7 @@ export class Publisher {
    * @param {Change} change
    */
   add(change) {
+    if (change.isCheckpointed && this.#optimistic && !this.#optimistic.isHolding) return this.#makeDue(this.#optimistic.add(change));
     const { session } = change, followers = /** @type {Notice[]} */ ([]);
     if (session) this.#followers.set(session, followers);
     if (this.#optimistic) this.#sendEarly(this.#optimistic.add(change));
@@ -138,17 +145,23 @@ export class Publisher {
   }
 
   /** Sends each page its replies, its events and its view's update for all changes that are due. */
-  flush() {
+  flush(isTick = false) {
     const changes = this.#due.splice(0), snapshot = changes.at(-1)?.snapshot;
     if (!snapshot) return;
     for (const change of changes) this.#owe(change);
-    this.#source.watch(() => this.#show(snapshot, changes));
+    this.#source.watch(() => this.#show(snapshot, changes, isTick));
+  }
+
+  /** Flushes, and sends each stream a frame even if nothing has changed, because clients pace their playback and inputs by frames. */
+  showTick() {
+    this.#makeDue([{}]);
+    this.flush(true);
   }
 
   /** @param {Change} change */
-  #owe({ session, sync, replies = [] }) {
+  #owe({ session, sync, stream, replies = [] }) {
     if (!session) return;
-    if (sync !== undefined) return void this.#subscribers.set(session, { owed: { sync, ...this.#identity, replies } });
+    if (sync !== undefined) return void this.#subscribers.set(session, { stream, owed: { sync, ...this.#identity, replies } });
     const subscriber = this.#subscribers.get(session);
     if (!subscriber) return; // the page gets its replies with its sync
     const owed = subscriber.owed ??= {};
@@ -157,9 +170,9 @@ export class Publisher {
   }
 
   /** Updates every page that it can, and then throws the first exception. @param {Snapshot} snapshot @param {Change[]} changes */
-  #show(snapshot, changes) {
+  #show(snapshot, changes, isTick = false) {
     const views = new Views(this.#source.viewerOf(snapshot)), events = new Events(changes), online = onlineSetOf(snapshot.online);
-    const round = { snapshot, isDeleted: this.committed.phase === "deleted", sender: new Sender() };
+    const round = { snapshot, isTick, isDeleted: this.committed.phase === "deleted", sender: new Sender() };
     clearTimeout(this.#retry);
     const errors = [];
 
@@ -196,12 +209,12 @@ function hold(session, subscriber) {
 
 /**
  * Sends a page its pending replies, its view's changes and its events, and remembers the new view. A throw loses nothing.
- * @param {Session} session @param {Subscriber} subscriber @param {{ snapshot: Snapshot, isDeleted: boolean, sender: Sender }} round
+ * @param {Session} session @param {Subscriber} subscriber @param {Round} round
  * @param {string} events the message's field, as JSON @param {Views | undefined} views undefined for a user who has not joined
  */
 function update(session, subscriber, round, events, views) {
-  const { snapshot, isDeleted, sender } = round, { owed, viewFailed } = subscriber;
-  const next = views && !isSame(snapshot, subscriber.snapshot) ? views.next(session, subscriber.view) : undefined;
+  const { snapshot, isDeleted, sender } = round, { owed, viewFailed, stream } = subscriber;
+  const next = views && (stream ? nextFrame(session, subscriber, stream, round, views, Boolean(owed || events)) : nextPatches(session, subscriber, snapshot, views));
   const replies = owed?.replies ?? [], fitting = countFitting(replies), hasMore = fitting < replies.length;
   sender.send(session, [
     owed ? fieldsOf(hasMore ? { ...owed, replies: replies.slice(0, fitting) } : owed) : "",
@@ -216,8 +229,27 @@ function update(session, subscriber, round, events, views) {
   if (next) {
     subscriber.view = next.view;
     subscriber.snapshot = snapshot;
+    if (next.update) stream?.start(next.view);
   }
   if (hasMore) update(session, subscriber, round, "", undefined);
+}
+
+/** @param {Session} session @param {Subscriber} subscriber @param {Snapshot} snapshot @param {Views} views */
+const nextPatches = (session, subscriber, snapshot, views) => isSame(snapshot, subscriber.snapshot) ? undefined : views.next(session, subscriber.view);
+
+/**
+ * Sends a stream its frame, or returns the fields that start it. Between ticks, only a reply or an event needs one, which must arrive first.
+ * @param {Session} session @param {Subscriber} subscriber @param {FrameStream} stream @param {Round} round @param {Views} views @param {boolean} hasMessage
+ */
+function nextFrame(session, subscriber, stream, { snapshot, isTick }, views, hasMessage) {
+  const isReliable = Boolean(subscriber.owed) || hasMessage && !isTick, isCurrent = isSame(snapshot, subscriber.snapshot);
+  const isDue = !stream.hasStarted || (isReliable ? !subscriber.isDelivered || !isCurrent || isTick : isTick && session.connected && stream.isReady);
+  if (!isDue) return undefined;
+
+  const view = isCurrent ? subscriber.view : views.viewOf(session, subscriber.view);
+  if (stream.hasStarted) stream.send(session, view, isReliable);
+  subscriber.isDelivered = isReliable;
+  return { view, update: stream.hasStarted ? "" : stream.describe(session, view) };
 }
 
 /** @param {Reply[]} replies */
@@ -229,4 +261,4 @@ function countFitting(replies) {
 }
 
 /** @param {Snapshot} a @param {Snapshot | undefined} b */
-const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alarmAt === b.alarmAt;
+const isSame = (a, b) => a.state === b?.state && a.online === b.online && a.alarmAt === b.alarmAt && a.admitted === b.admitted;

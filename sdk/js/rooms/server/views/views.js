@@ -28,12 +28,16 @@ export class Views {
    * @param {User} user @param {unknown} before undefined for none
    */
   next(user, before) {
-    if (this.#common === undefined) {
-      const { view, isPersonal } = this.#compute(user, before);
-      if (isPersonal) return { view, update: this.#updateOf(before, view) };
-      this.#common = view;
-    }
-    return { view: this.#common, update: entryOf(this.#updates, before, () => this.#updateOf(before, this.#common)) };
+    const view = this.viewOf(user, before), update = () => this.#updateOf(before, view);
+    return { view, update: view === this.#common ? entryOf(this.#updates, before, update) : update() };
+  }
+
+  /** @param {User} user @param {unknown} before */
+  viewOf(user, before) {
+    if (this.#common !== undefined) return this.#common;
+    const { view, isPersonal } = this.#compute(user, before);
+    if (!isPersonal) this.#common = view;
+    return view;
   }
 
   /** @param {unknown} before @param {unknown} view */

@@ -1,8 +1,8 @@
 import { CallError, Refusal, isRefusal } from "../shared/errors.js";
 import type { App, RoomOptions } from "@trunkline/client";
 /** @import { App, RoomOptions } from "@trunkline/client" */
-/** @import { Link } from "./link.js" */
 export { CallError, Refusal, isRefusal };
+export { locate } from "./connect.js";
 export { watchRoom } from "./store.js";
 export type Game<Rooms> = import("../shared/types.js").Game<Rooms>;
 export type Handle<R> = import("../shared/types.js").Handle<R>;
@@ -26,13 +26,6 @@ export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | 
  * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first.
  * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number }} GameOptions
  */
-/**
- * Returns the nodes and the app of a game, with defaults for those that are missing. The default node is the one that has served the page,
- * or `trunkline dev` outside a browser. The default app is that of `trunkline dev`. In a browser, a node may be a path on the page's host.
- * @param {Partial<App>} [address]
- * @returns {App}
- */
-export declare function locate({ nodes, app }?: Partial<App>): App;
 /**
  * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.
  * It waits for as long as no node can be reached, and rejects if a node refuses the login or the first call of `token` throws.

@@ -1,13 +1,19 @@
 import type { WaitReason } from "@trunkline/client";
+import type { Down } from "../shared/protocol.js";
 import type { Snapshot } from "../shared/types.js";
 export type Connection = {
-    send(text: string, how?: {
+    send: (data: string | Uint8Array, how?: {
         unreliable: boolean;
-    }): unknown;
-    close(): Promise<void>;
+    }) => unknown;
+    close: () => Promise<void>;
     status?: string;
     buffered?: number;
+    /**
+     * sends an input, or returns false if the name is not one
+     */
+    input?: (name: string, value: unknown) => boolean;
 };
+export type Listener = Pick<Link, "receive" | "sync" | "noteConnection" | "end" | "snapshot" | "isClosing">;
 export type Dial = (link: Link) => Connection;
 export type Expectation = {
     version?: number;
@@ -36,8 +42,8 @@ export declare class Link {
     close(): Promise<void>;
     /** Asks the room for the whole view and the stored replies, and ignores patches until they come. Call it when messages may be missing. */
     sync(): void;
-    /** @param {string} text a message of the room */
-    receive(text: string): void;
+    /** @param {string | Uint8Array} text a message of the room, which converts to a string @param {Down} [message] */
+    receive(text: string | Uint8Array, message?: Down): void;
     /** @param {boolean} isConnected @param {WaitReason | undefined} waiting @param {{ code: number, reason: string }} [why] the connection closed */
     noteConnection(isConnected: boolean, waiting: WaitReason | undefined, why?: {
         code: number;

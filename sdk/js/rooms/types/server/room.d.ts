@@ -7,6 +7,8 @@ export type PostOptions = {
      */
     region?: string;
 };
+/** The ID of the room whose constructor is running, so that the initial values of its fields can use `this.id`. */
+export declare let constructedID: string;
 /** @param {RoomClass} Class @param {string} id */
 export declare function construct(Class: RoomClass, id: string): Room & import("../shared/types.js").Definition;
 /**

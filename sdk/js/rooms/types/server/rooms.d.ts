@@ -2,8 +2,10 @@ export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
 export { caller, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
+export { RealtimeRoom, input } from "./realtime-room.js";
 export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./host/run.js";
+export { seats } from "./seats.js";
 export { serve } from "./serve.js";
 export { task } from "./task.js";
 export type Definition = import("../shared/types.js").Definition;
@@ -12,6 +14,7 @@ export type RoomEvent<Data> = import("./room.js").RoomEvent<Data>;
 export type CallOptions = import("./call.js").CallOptions;
 export type RateLimit = import("./call.js").RateLimit;
 export type CallerInfo = import("./caller.js").CallerInfo;
+export type Seats = import("./seats.js").Seats;
 export type Task<Input> = import("./task.js").Task<Input>;
 export type TaskContext = import("./task.js").TaskContext;
 export type TaskDefinition<Input, Result> = import("./task.js").TaskDefinition<Input, Result>;
@@ -27,6 +30,7 @@ export type ErrorContext = import("./host/reporter.js").ErrorContext;
 /** @typedef {import("./call.js").CallOptions} CallOptions */
 /** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
+/** @typedef {import("./seats.js").Seats} Seats */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
 /** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */

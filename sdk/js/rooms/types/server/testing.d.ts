@@ -1,6 +1,6 @@
 import type { Handlers } from "@trunkline/backend";
 import type { TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing";
-import type { Game, RoomClass, ServerClient } from "../shared/types.js";
+import type { PlayableGame, RoomClass, ServerClient } from "../shared/types.js";
 import type { Host } from "./host/host.js";
 import type { TaskInfo } from "./tasks/runner.js";
 import type { TypedOptions, Rooms } from "./handlers.js";
@@ -52,12 +52,12 @@ export declare class TestGame<R extends Rooms> {
      * Opens a new page for a user, and returns its game object, as `connect` would.
      * @param {User} user an ID such as "ann", or the claims of a token
      * @param {{ version?: number, region?: string }} [options] `region` is what `caller()` reports for this page, "local" by default
-     * @returns {Game<R>}
+     * @returns {PlayableGame<R>}
      */
     as(user: User, { version, region }?: {
         version?: number;
         region?: string;
-    }): Game<R>;
+    }): PlayableGame<R>;
     /**
      * The posts that the rooms have committed so far, oldest first. `region` is where a post asked to open its target, or "". A post to
      * plain handlers has the method "", and its text as the only argument.
@@ -90,7 +90,8 @@ export declare class TestGame<R extends Rooms> {
     /** Runs a room's `alarm` now. The clock does not move. @param {keyof R & string} kind @param {string} [id] */
     fireAlarm(kind: keyof R & string, id?: string): Promise<void>;
     /**
-     * Runs a room's `tick` `count` times (once by default), each with exactly `tickEvery` as the elapsed time.
+     * Runs a room's `tick` `count` times (once by default), each with exactly `tickEvery` as the elapsed time. In a real-time room, each
+     * tick applies the next input of every user.
      * @param {keyof R & string} kind @param {string} [id] @param {number} [count]
      */
     tick(kind: keyof R & string, id?: string, count?: number): Promise<void>;

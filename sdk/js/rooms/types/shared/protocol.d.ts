@@ -22,6 +22,10 @@ export type Up = {
     life?: string;
     call?: string;
     input?: unknown;
+    /**
+     * in a sync: a real-time room may send binary frames instead of patches
+     */
+    frames?: 1;
 };
 export type Outcome = {
     value?: unknown;
@@ -63,6 +67,10 @@ export type Down = {
      * change the page's view
      */
     patches?: Patch[];
+    /**
+     * comes with the view that starts a stream of frames
+     */
+    realtime?: import("./realtime/protocol.js").StreamStart;
     events?: EventMessage[];
     replies?: Reply[];
 };
@@ -78,6 +86,7 @@ export type Down = {
  * @property {string} [life] the value that the room has sent. It keeps a later room of the same name from running the page's calls again
  * @property {string} [call]
  * @property {unknown} [input]
+ * @property {1} [frames] in a sync: a real-time room may send binary frames instead of patches
  */
 /**
  * How a room's function has ended: with a value, with a refusal's code and detail, or as failed. A result of undefined leaves it empty.
@@ -96,6 +105,7 @@ export type Down = {
  * @property {boolean} [viewFailed] whether the user's view throws. It holds until the next such field or the answer to a sync
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
+ * @property {import("./realtime/protocol.js").StreamStart} [realtime] comes with the view that starts a stream of frames
  * @property {EventMessage[]} [events]
  * @property {Reply[]} [replies]
  */

@@ -1,6 +1,8 @@
 import { Alarm } from "./alarm.js";
 import { Presence } from "./presence.js";
 import { Publisher } from "../views/publisher.js";
+import { Seating } from "../matching/seating.js";
+import { Simulation } from "../realtime/simulation.js";
 import { RoomRecord } from "../storage/record.js";
 import { TaskRunner } from "../tasks/runner.js";
 import type { Room } from "@trunkline/backend";
@@ -66,6 +68,10 @@ export declare class Host {
     presence: Presence;
     /** @type {TaskRunner} */
     tasks: TaskRunner;
+    /** @type {Simulation | undefined} */
+    simulation: Simulation | undefined;
+    /** @type {Seating | undefined} */
+    seating: Seating | undefined;
     publisher: Publisher;
     /** Set when a function reads a value that a copy has to make up, such as `this.sessions`. Only a dry run resets and reads it. */
     hasReadPlaceholder: boolean;

@@ -1,4 +1,6 @@
 import { Call } from "../call.js";
+import { RealtimeSettings } from "../realtime/settings.js";
+import { Input } from "../realtime-room.js";
 import { Room } from "../room.js";
 import type { Definition, RoomClass } from "../../shared/types.js";
 import type { RoomContext } from "./run.js";
@@ -8,6 +10,7 @@ export declare class Kind {
     #private;
     name: string;
     version: number;
+    realtime: RealtimeSettings | undefined;
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     tickEvery: number;
     /** Whether views and events precede their commit. Any other value than `true` may be a game's own static of that name. */
@@ -16,6 +19,8 @@ export declare class Kind {
     hasPostFailed: boolean;
     /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     needsCreate: boolean;
+    /** How many users a room admits, or 0 for a kind without seats. */
+    seats: number;
     /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
     constructor(name: string, Class: RoomClass, all: Map<RoomClass, string>);
     /**
@@ -35,6 +40,8 @@ export declare class Instance {
     firstState: object;
     /** @type {Map<unknown, Call<unknown, unknown>>} */
     calls: Map<unknown, Call<unknown, unknown>>;
+    /** @type {Map<string, Input<unknown>>} */
+    inputs: Map<string, Input<unknown>>;
     /** @type {Map<string, CheckedDefinition>} */
     tasks: Map<string, CheckedDefinition>;
     /** The field name of each event and task. @type {Map<object, string>} */

@@ -43,6 +43,8 @@ export declare class Reporter {
     constructor(log: Log, onError?: (error: unknown, context: ErrorContext) => unknown, recent?: RecentErrors);
     /** Logs a warning, once for each function and topic. @param {string} source @param {string} topic @param {string} text */
     warn(source: string, topic: string, text: string): void;
+    /** Logs a problem that is not an exception, and lists it in the inspector. @param {ErrorContext} context @param {string} text */
+    note(context: ErrorContext, text: string): void;
     /**
      * Calls `onError` without waiting for it, so that a slow or broken tracker cannot affect the room.
      * @param {unknown} error @param {ErrorContext} context what is known unless the error names its function

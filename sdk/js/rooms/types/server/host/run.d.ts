@@ -2,6 +2,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
 import type { Session } from "@trunkline/backend";
 import type { EventMessage } from "../../shared/protocol.js";
 import type { RoomClass } from "../../shared/types.js";
+import type { Mirror } from "../realtime/mirror.js";
 import type { Phase } from "../storage/record.js";
 import type { SavedTask } from "../task.js";
 export type Snapshot = {
@@ -10,6 +11,7 @@ export type Snapshot = {
     alarmAt: number | null;
     tasks: readonly SavedTask[];
     phase: Phase;
+    admitted?: readonly string[];
 };
 export type Caller = {
     user?: string;
@@ -30,6 +32,10 @@ export type Invocation = {
      * whether the function is one of a task's handlers
      */
     isTask?: boolean;
+    /**
+     * replaces the draft in a real-time room's ticks and inputs
+     */
+    mirror?: Mirror;
     /**
      * the length of the chain of asks that led to the function
      */
@@ -61,11 +67,12 @@ export type RoomContext = {
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../../shared/protocol.js" */
 /** @import { RoomClass } from "../../shared/types.js" */
+/** @import { Mirror } from "../realtime/mirror.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
 /**
- * An immutable snapshot of a room between two functions.
- * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase }} Snapshot
+ * An immutable snapshot of a room between two functions. `admitted` lists the users who may join while the room's seats are closed.
+ * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase, admitted?: readonly string[] }} Snapshot
  */
 /** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
 /** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
@@ -75,6 +82,7 @@ export type RoomContext = {
  * @property {Caller} [caller]
  * @property {Access} [access]
  * @property {boolean} [isTask] whether the function is one of a task's handlers
+ * @property {Mirror} [mirror] replaces the draft in a real-time room's ticks and inputs
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
@@ -157,14 +165,19 @@ export declare class Run {
     }[];
     builtins: BuiltinWatch;
     /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
-    constructor(context: RoomContext, { state, online, alarmAt, tasks }: Snapshot, { name, caller, access, depth, isTask }: Invocation);
+    constructor(context: RoomContext, { state, online, alarmAt, tasks, admitted }: Snapshot, { name, caller, access, depth, isTask, mirror }: Invocation);
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
+    /** Lets one run serve the inputs of several users. @param {Caller} caller */
+    actAs(caller: Caller): void;
     /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */
     get identity(): Caller;
     get online(): readonly string[];
     get alarmAt(): number | null;
+    get admitted(): readonly string[] | undefined;
+    /** @param {readonly string[] | undefined} users */
+    admit(users: readonly string[] | undefined): void;
     /** The sessions of the online users. A view cannot use them, because it is not updated when sessions change. */
     get sessions(): Session<any>[];
     get state(): object;

@@ -2,6 +2,7 @@ import { RateLimits } from "../calls/rate-limits.js";
 import { Receipts } from "../calls/receipts.js";
 import { Replies } from "../calls/replies.js";
 import type { Instance, Kind } from "../host/kind.js";
+import type { SavedInputs } from "../realtime/inputs.js";
 import type { SavedRateLimits } from "../calls/rate-limits.js";
 import type { SavedReceipts } from "../calls/receipts.js";
 import type { SavedReplies } from "../calls/replies.js";
@@ -48,6 +49,18 @@ export type Saved = {
      * in either format. Older releases drop them, as they did on every load
      */
     rateLimits?: SavedRateLimits;
+    /**
+     * since format 3: the users who may join, while the seats are closed
+     */
+    admitted?: readonly string[];
+    /**
+     * in any format: where quick match offers the room
+     */
+    region?: string;
+    /**
+     * in any format
+     */
+    inputs?: SavedInputs;
 };
 export type Attempt = <T>(name: string, action: () => T) => T;
 /** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
@@ -65,11 +78,16 @@ export declare class RoomRecord {
     alarmAt: number | null;
     receipts: Receipts;
     rateLimits: RateLimits;
+    admitted: readonly string[] | undefined;
+    region: string | undefined;
+    /** As of the load. */
+    appliedInputs: SavedInputs | undefined;
     /**
      * Decodes and migrates a room's stored content. If there is none, it starts a blank record. It throws if the room cannot run on this
      * release, and the room then stays in the store as it is.
      * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
      */
     constructor(kind: Kind, { object, firstState, calls }: Instance, content: Buffer | undefined, attempt: Attempt);
-    encode(): string | import("@trunkline/backend").Rope;
+    /** @param {SavedInputs} [inputs] */
+    encode(inputs?: SavedInputs): string | import("@trunkline/backend").Rope;
 }

@@ -1,6 +1,8 @@
+import { Sender } from "./sender.js";
 import type { Room, Session } from "@trunkline/backend";
 import type { Down, Reply } from "../../shared/protocol.js";
 import type { Emitted, Snapshot } from "../host/run.js";
+import type { FrameStream } from "../realtime/frame-stream.js";
 import type { Viewer } from "./views.js";
 export type Change = {
     /**
@@ -21,6 +23,14 @@ export type Change = {
      * the number of the session's sync, whose `replies` are all that the room has for the page
      */
     sync?: number;
+    /**
+     * replaces the patches after that sync
+     */
+    stream?: FrameStream;
+    /**
+     * the change hurries no commit, and is sent by the next `showTick`
+     */
+    isCheckpointed?: boolean;
 };
 export type Notice = Pick<Change, "events" | "session" | "replies">;
 export type Subscriber = {
@@ -32,6 +42,11 @@ export type Subscriber = {
      * what that view shows
      */
     snapshot?: Snapshot;
+    stream?: FrameStream;
+    /**
+     * whether the stream's last frame was reliable
+     */
+    isDelivered?: boolean;
     /**
      * whether the page was told that its view throws
      */
@@ -47,6 +62,12 @@ export type Source = {
      * runs one round of views, and reports its exception
      */
     watch: (showAll: () => void) => void;
+};
+export type Round = {
+    snapshot: Snapshot;
+    isTick: boolean;
+    isDeleted: boolean;
+    sender: Sender;
 };
 /** Throws unless one function's events fit into a message for each user. @param {Emitted[]} events @param {number} [maxMessage] */
 export declare function checkEvents(events: Emitted[], maxMessage?: number): void;
@@ -70,5 +91,7 @@ export declare class Publisher {
     /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
     notify(notice: Notice): void;
     /** Sends each page its replies, its events and its view's update for all changes that are due. */
-    flush(): void;
+    flush(isTick?: boolean): void;
+    /** Flushes, and sends each stream a frame even if nothing has changed, because clients pace their playback and inputs by frames. */
+    showTick(): void;
 }

@@ -16,4 +16,6 @@ export declare class Views {
         view: unknown;
         update: string;
     };
+    /** @param {User} user @param {unknown} before */
+    viewOf(user: User, before: unknown): unknown;
 }

@@ -1,0 +1,28 @@
+// @trunkline/rooms/play is @trunkline/rooms/client with quick match and real-time rooms. Other games can keep the smaller client.
+
+import { connectWith } from "./connect.js";
+import { withMatch } from "./match.js";
+import { RealtimeConnection } from "./realtime/connection.js";
+/** @import { GameOptions } from "./client.js" */
+
+export { CallError, Refusal, isRefusal, locate, watchRoom } from "./client.js";
+export { networkOf } from "./realtime/connection.js";
+export { smooth } from "./realtime/smooth.js";
+
+/** @template Rooms @typedef {import("../shared/types.js").PlayableGame<Rooms>} Game */
+/** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
+/** @template R @typedef {import("../shared/types.js").View<R>} View */
+/** @template R @template Own @typedef {import("../shared/types.js").SmoothOptions<R, Own>} SmoothOptions */
+/** @template R @typedef {import("../shared/types.js").Smoothed<R>} Smoothed */
+/** The options of the smaller client. With `unreliable: false`, real-time rooms stay on a WebSocket. @typedef {GameOptions & { unreliable?: boolean }} PlayOptions */
+
+/**
+ * Logs the user in, and returns the game's rooms, like `connect` in @trunkline/rooms/client. Write `connect<typeof rooms>()`.
+ * @template Rooms
+ * @param {PlayOptions} [options]
+ * @returns {Promise<Game<Rooms>>}
+ */
+export async function connect({ unreliable = true, ...options } = {}) {
+  const mayUpgrade = unreliable && "WebTransport" in globalThis;
+  return withMatch(await connectWith(options, (open, link) => new RealtimeConnection(link, open, { mayUpgrade })));
+}

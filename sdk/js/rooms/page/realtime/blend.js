@@ -1,0 +1,101 @@
+// Interpolates between two views, without knowing which of their parts are entities.
+
+/** A step counts as a teleport if it is this many times as long as the steps before and after it. */
+const TELEPORT_FACTOR = 4;
+
+/** @param {unknown} value @returns {value is Record<string, any>} */
+export const isObject = (value) => typeof value === "object" && value !== null;
+
+/** @type {WeakMap<unknown[], Map<unknown, unknown>>} */
+const indexes = new WeakMap();
+
+/**
+ * Returns the part of `other` that is the same entity as `container[key]`. A list's items match by `id`, or else by position while the
+ * length stays the same.
+ * @param {any} container @param {string | number} key @param {any} other
+ */
+export function counterpart(container, key, other) {
+  if (!isObject(other)) return undefined;
+  if (!Array.isArray(container)) return Object.hasOwn(other, key) ? other[key] : undefined;
+  if (!Array.isArray(other)) return undefined;
+
+  const id = container[Number(key)]?.id, atSamePlace = other[Number(key)];
+  if (id === undefined) return other.length === container.length ? atSamePlace : undefined;
+  if (atSamePlace?.id === id) return atSamePlace;
+  if (!indexes.has(other)) indexes.set(other, new Map(other.map((item) => [item?.id, item])));
+  return indexes.get(other)?.get(id);
+}
+
+export class Blender {
+  #linear;
+  #angles;
+
+  /** @param {readonly string[]} linear @param {readonly string[]} angles */
+  constructor(linear, angles) {
+    this.#linear = linear;
+    this.#angles = angles;
+  }
+
+  /** Returns how far the interpolated fields of two entities are apart, at any depth. @param {any} a @param {any} b @returns {number} */
+  distance(a, b, isLinear = false) {
+    if (a === b) return 0;
+    if (typeof a === "number" && typeof b === "number") return isLinear ? Math.abs(b - a) : 0;
+    if (!isObject(a) || !isObject(b)) return 0;
+    let sum = 0;
+    for (const key of Object.keys(a)) sum += this.distance(a[key], counterpart(a, key, b), Array.isArray(a) ? isLinear : this.#linear.includes(key));
+    return sum;
+  }
+
+  /**
+   * Returns `base`, with each interpolated field moved by `share` of its change between `from` and `to`.
+   * @param {any} base @param {any} from @param {any} to @param {number} share @param {string} [field] @returns {any}
+   */
+  shift(base, from, to, share, field = "") {
+    if (from === to) return base;
+    if (typeof base === "number") return typeof from === "number" && typeof to === "number" ? base + this.#change(from, to, field) * share : base;
+    if (!isObject(base)) return base;
+    return mapParts(base, (part, key) => (
+      this.shift(part, counterpart(base, key, from), counterpart(base, key, to), share, Array.isArray(base) ? field : String(key))
+    ));
+  }
+
+  /**
+   * Returns `from`, with its interpolated fields `share` of the way to `to`. An entity that teleports stays where it is.
+   * @param {any} from @param {any} to @param {{ before: any, after: any }} around the neighboring views, if known
+   * @param {{ share: number, before: number, after: number }} time the neighboring steps' durations are relative to this one's
+   * @returns {any}
+   */
+  blend(from, to, { before, after }, time, field = "") {
+    if (from === to || !isObject(from) || !isObject(to)) return from;
+    const isList = Array.isArray(from), step = this.#stepOf(from, to, field);
+    const isKnown = isObject(before) || isObject(after);
+    const usual = Math.max(isObject(before) ? this.#stepOf(before, from, field) / time.before : 0, isObject(after) ? this.#stepOf(to, after, field) / time.after : 0);
+    if (isKnown && step > TELEPORT_FACTOR * usual) return from;
+
+    return mapParts(from, (part, key) => {
+      const next = counterpart(from, key, to), name = isList ? field : String(key);
+      if (part === next) return part;
+      if (!isObject(part)) return this.shift(part, part, next, time.share, name);
+      return this.blend(part, next, { before: counterpart(from, key, before), after: counterpart(from, key, after) }, time, name);
+    });
+  }
+
+  /** Like `distance`, for an entity's own fields. @param {any} a @param {any} b @param {string} field */
+  #stepOf(a, b, field) {
+    const keys = !Array.isArray(a) ? this.#linear : this.#linear.includes(field) ? a.keys() : [];
+    let sum = 0;
+    for (const key of keys) if (typeof a[key] === "number" && typeof b[key] === "number") sum += Math.abs(b[key] - a[key]);
+    return sum;
+  }
+
+  /** @param {number} from @param {number} to @param {string} field */
+  #change(from, to, field) {
+    if (this.#angles.includes(field)) return Math.atan2(Math.sin(to - from), Math.cos(to - from));
+    return this.#linear.includes(field) ? to - from : 0;
+  }
+}
+
+/** @param {any} container @param {(part: any, key: string | number) => unknown} map */
+export function mapParts(container, map) {
+  return Array.isArray(container) ? container.map(map) : Object.fromEntries(Object.entries(container).map(([key, part]) => [key, map(part, key)]));
+}

@@ -1,0 +1,220 @@
+import { FRAME, MAX_UNRELIABLE } from "../../shared/realtime/protocol.js";
+import { linksOfHandles } from "../game.js";
+import { FrameDecoder } from "./frames.js";
+import { InputSender, checkInputs } from "./input-sender.js";
+import { UpgradableSession } from "./upgrade.js";
+/** @import { Down } from "../../shared/protocol.js" */
+/** @import { StreamStart } from "../../shared/realtime/protocol.js" */
+/** @import { Connection, Link } from "../link.js" */
+/** @import { OpenSession } from "./upgrade.js" */
+
+/** A view, and the room's tick at which it was current. @typedef {{ view: unknown, tick: number }} TimedView */
+
+/** After a longer break, as in a hidden tab, the missed inputs are skipped. */
+const MAX_CATCH_UP_TICKS = 4;
+/** How much longer a tick lasts for a client whose inputs pile up in the room. */
+const SLOWDOWN = 1.25;
+/** A render loop that has not run for this long no longer sends the inputs. */
+const IDLE_LOOP_MS = 200;
+
+/** @type {WeakMap<Link, RealtimeConnection>} */
+const connections = new WeakMap();
+
+/** Stands between a Link and its session. In a real-time room, it turns frames into views, and sends the inputs. @implements {Connection} */
+export class RealtimeConnection {
+  /** It is undefined until a real-time room has sent a view. @type {StreamStart | undefined} */
+  settings;
+  inputs = new InputSender();
+  /** @type {Set<(timed: TimedView) => void>} */
+  onView = new Set();
+  /** When the next tick's inputs are due, on the clock of `performance.now`. */
+  dueAt = -Infinity;
+  /** The time from the last tick's inputs to the next. */
+  interval = 1;
+  tick = 0;
+  #link;
+  #session;
+  #options;
+  /** @type {FrameDecoder | undefined} */
+  #frames;
+  /** The inputs that were sent one by one, until the next tick. @type {Record<string, unknown> | undefined} */
+  #staged;
+  #loopRanAt = -Infinity;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  #tickOfLastPacket = 0;
+
+  /** @param {Link} link @param {OpenSession} open @param {{ mayUpgrade?: boolean, isStepped?: boolean }} options `isStepped` makes each input a tick of its own, for tests */
+  constructor(link, open, options) {
+    this.#link = link;
+    this.#options = options;
+    this.#session = new UpgradableSession(open, {
+      get snapshot() { return link.snapshot; },
+      get isClosing() { return link.isClosing; },
+      receive: (data) => typeof data !== "string" && data[0] === FRAME ? this.#receiveFrame(data) : this.#receiveJSON(data),
+      sync: () => link.sync(),
+      noteConnection: (...details) => link.noteConnection(...details),
+      end: (code, reason) => link.end(code, reason),
+    });
+    connections.set(link, this);
+  }
+
+  /** @param {Link} link */
+  static of(link) {
+    return connections.get(link);
+  }
+
+  /** @param {object} handle @param {string} user the function that needs it */
+  static ofHandle(handle, user) {
+    const link = linksOfHandles.get(handle), connection = link && connections.get(link);
+    if (!connection) throw new TypeError(`${user} needs a room's handle, such as game.arena(id), and connect from @trunkline/rooms/play`);
+    return connection;
+  }
+
+  get session() {
+    return this.#session.current;
+  }
+
+  get status() {
+    return this.session.status;
+  }
+
+  get buffered() {
+    return this.session.buffered;
+  }
+
+  /** @param {string | Uint8Array} text @param {{ unreliable: boolean }} [how] */
+  send(text, how) {
+    return this.session.send(`{"frames":1,${String(text).slice(1)}`, how);
+  }
+
+  close() {
+    clearTimeout(this.#timer);
+    return this.#session.close();
+  }
+
+  /** @param {string} name */
+  isInput(name) {
+    return Boolean(this.settings?.inputs.includes(name));
+  }
+
+  /** Sends an input with the next tick. A later value replaces it until then. @param {string} name @param {unknown} value */
+  input(name, value) {
+    if (!this.isInput(name)) return false;
+    if (this.#link.isClosing) return true;
+    this.#staged = checkInputs({ ...this.#staged, [name]: value ?? null });
+    if (this.#options.isStepped) this.#sendStepped();
+    else this.#sendStaged();
+    return true;
+  }
+
+  /** Adds the inputs of each tick that is due. A render loop calls it. @param {number} now @param {Record<string, unknown>} [held] */
+  advance(now, held) {
+    this.#loopRanAt = performance.now();
+    this.#addDue(now, held);
+  }
+
+  /** @param {number} now @param {Record<string, unknown>} [held] */
+  #addDue(now, held) {
+    if (!this.settings) return;
+    const { tickEvery, inputsPerPacket } = this.settings, { inputs } = this;
+    const unknown = Object.keys(held ?? {}).find((name) => !this.isInput(name));
+    if (unknown !== undefined && this.#link.snapshot.status !== "outdated") throw new TypeError(`the room has no input ${JSON.stringify(unknown)}`);
+
+    const isHeld = Object.values(held ?? {}).some((value) => value !== undefined), hasStaged = Boolean(this.#staged);
+    if (now - this.dueAt > MAX_CATCH_UP_TICKS * tickEvery) this.dueAt = now;
+    for (; this.dueAt <= now; this.dueAt += this.interval) {
+      this.interval = inputs.backlog > inputsPerPacket + 2 ? SLOWDOWN * tickEvery : tickEvery;
+      if (!isHeld && !this.#staged || inputs.isFull || !this.#maySend) continue;
+      inputs.add(checkInputs({ ...held, ...this.#staged }));
+      this.#staged = undefined;
+    }
+    if (inputs.unsent >= inputsPerPacket || inputs.unsent && (hasStaged && !this.#staged || !isHeld)) this.#sendPacket();
+  }
+
+  get #maySend() {
+    const { status } = this.#link.snapshot;
+    return !this.#link.isClosing && status !== "outdated";
+  }
+
+  /** Without a render loop, a timer paces the inputs. */
+  #sendStaged() {
+    const now = performance.now(), tickEvery = this.settings?.tickEvery ?? 0;
+    clearTimeout(this.#timer);
+    if (now - this.#loopRanAt > IDLE_LOOP_MS) {
+      this.dueAt = Math.max(this.dueAt, now - tickEvery / 2);
+      this.#addDue(now);
+    }
+    if (this.#staged && this.#maySend) this.#timer = setTimeout(() => this.#sendStaged(), Math.max(this.dueAt - now, 4));
+  }
+
+  #sendStepped() {
+    const values = this.#staged ?? {};
+    this.#staged = undefined;
+    if (this.inputs.isFull) throw new RangeError("a second of inputs is waiting; call game.tick to apply them");
+    this.inputs.add(values);
+    this.#sendPacket();
+  }
+
+  #sendPacket(isReliable = false) {
+    if (!this.#frames || this.#link.isClosing) return;
+    this.#tickOfLastPacket = this.tick;
+    this.session.send(this.inputs.packet(this.#frames.stream, this.#frames.newest).slice(), isReliable ? undefined : { unreliable: true });
+  }
+
+  /** @param {string | Uint8Array} text */
+  #receiveJSON(text) {
+    /** @type {Down} */
+    const message = JSON.parse(`${text}`), { sync, realtime, view } = message;
+    if (sync) {
+      this.#session.retire();
+      this.#frames = undefined;
+    }
+    if (realtime) {
+      this.settings = realtime;
+      this.#frames = new FrameDecoder(realtime, view);
+      this.tick = this.#tickOfLastPacket = realtime.tick;
+      this.inputs.restart(realtime);
+      if (this.inputs.pending.length) this.#sendPacket();
+      if (this.#options.mayUpgrade) this.#session.upgrade();
+    }
+    this.#link.receive(text, message);
+    if (realtime) this.#announce(view);
+  }
+
+  /** @param {Uint8Array} bytes */
+  #receiveFrame(bytes) {
+    let frame;
+    try {
+      frame = this.#frames?.decode(bytes);
+    } catch {
+      this.#frames = undefined;
+      this.#link.sync();
+    }
+    if (!frame || !this.settings) return;
+
+    const { header, view } = frame, isOversized = bytes.length > MAX_UNRELIABLE; // the room waits for its acknowledgement
+    this.tick = header.tick;
+    this.inputs.acknowledge(header);
+    if (isOversized || header.tick - this.#tickOfLastPacket > this.settings.inputsPerPacket + 1) this.#sendPacket(isOversized);
+    this.#link.receive("", { view });
+    this.#announce(view);
+  }
+
+  /** @param {unknown} view */
+  #announce(view) {
+    if (this.#link.snapshot.state !== view) return; // the client is outdated, or awaits a later sync
+    for (const listener of this.onView) listener({ view, tick: this.tick });
+  }
+}
+
+/**
+ * Describes a room's connection. `rtt` is the round trip to the node in milliseconds, and `tick` counts a real-time room's ticks on its
+ * current backend.
+ * @param {object} room a handle
+ * @returns {{ transport: "websocket" | "webtransport" | "", rtt: number, tick: number }}
+ */
+export function networkOf(room) {
+  const { session: { transport = "", rtt = NaN }, tick } = RealtimeConnection.ofHandle(room, "networkOf");
+  return { transport: /** @type {"websocket" | "webtransport" | ""} */ (transport), rtt, tick };
+}

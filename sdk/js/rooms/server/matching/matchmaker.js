@@ -1,0 +1,102 @@
+// Each room enforces its own seats, so the matchmaker may be wrong: a client that is refused asks again. That lets it answer in its view,
+// without waiting for the store.
+
+import { randomBytes } from "node:crypto";
+import { KEY, matchID } from "../../shared/matching.js";
+import { call } from "../call.js";
+import { caller } from "../caller.js";
+import { Room, refuse } from "../room.js";
+/** @import { StandardSchemaV1 } from "@standard-schema/spec" */
+/** @import { RoomClass } from "../../shared/types.js" */
+
+/** What a room with players and a free seat reports. @typedef {{ region: string, users: readonly string[] }} Report */
+/** @typedef {Report & { id: string, until: number, reservations: { user: string, until: number }[] }} OpenRoom */
+
+const RESERVATION_MS = 10_000;
+/** How often an open room repeats its report. That also keeps the matchmaker loaded, with the default `releaseAfter`. */
+export const REPORT_EVERY_MS = 20_000;
+const LISTING_MS = 3 * REPORT_EVERY_MS;
+
+/** @type {StandardSchemaV1<unknown[]>} */
+const List = {
+  "~standard": { version: 1, vendor: "trunkline", validate: (value) => Array.isArray(value) ? { value } : { issues: [{ message: "expected a list" }] } },
+};
+
+/** @param {OpenRoom} room */
+const seatedIn = ({ users, reservations }) => new Set([...users, ...reservations.map(({ user }) => user)]);
+
+/** Returns the class of a kind's matchmakers. A room's ID is its key. @param {number} seats @param {number} version @returns {RoomClass<any>} */
+export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
+  static optimistic = true;
+  version = version;
+  state = { rooms: /** @type {OpenRoom[]} */ ([]), answers: /** @type {{ user: string, id: string }[]} */ ([]) };
+
+  /** @param {object} saved */
+  migrate(saved) {
+    return saved;
+  }
+
+  /** @param {object} saved */
+  migrateBack(saved) {
+    return saved;
+  }
+
+  view() {
+    const { user } = this;
+    return this.state.answers.find((answer) => answer.user === user)?.id;
+  }
+
+  join() {
+    if (!KEY.test(this.id)) return refuse("invalid-key");
+    this.state.answers.push({ user: this.user, id: this.#reserve([]) });
+  }
+
+  leave() {
+    const { user } = this;
+    this.state.answers = this.state.answers.filter((answer) => answer.user !== user);
+  }
+
+  find = call(List, (refused) => this.#reserve(refused));
+
+  /** @param {string} id @param {Report} [report] is missing if the room is full, closed or empty */
+  report(id, report) {
+    const { rooms } = this.state, index = rooms.findIndex((room) => room.id === id), known = rooms[index];
+    if (!report) return void (known && rooms.splice(index, 1));
+    const reservations = known?.reservations.filter(({ user }) => !report.users.includes(user)) ?? [];
+    rooms[known ? index : rooms.length] = { id, ...report, until: Date.now() + LISTING_MS, reservations };
+    this.alarmAt ??= Date.now() + LISTING_MS;
+  }
+
+  alarm() {
+    this.#expire();
+    if (this.state.rooms.length || this.online.length) this.alarmAt = Date.now() + LISTING_MS;
+    else this.delete();
+  }
+
+  /** Picks the user's own room, or else the fullest one in the user's region, or else a new one. @param {unknown[]} refused */
+  #reserve(refused) {
+    const { user } = this, { region } = caller();
+    this.#expire(user);
+    let best, bestCount = 0;
+    for (const room of this.state.rooms) {
+      if (room.region !== region || refused.includes(room.id)) continue;
+      const seated = seatedIn(room), count = seated.has(user) ? Infinity : seated.size < seats ? seated.size : 0;
+      if (count > bestCount) [best, bestCount] = [room, count];
+    }
+
+    if (!best) this.state.rooms.push(best = { id: matchID(randomBytes(6).toString("hex"), this.id), region, users: [], until: 0, reservations: [] });
+    best.reservations.push({ user, until: Date.now() + RESERVATION_MS });
+    this.alarmAt ??= Date.now() + LISTING_MS;
+    return best.id;
+  }
+
+  /** @param {string} [user] loses any reservation too */
+  #expire(user) {
+    const now = Date.now();
+    this.state.rooms = this.state.rooms.filter((room) => {
+      const kept = room.reservations.filter((reservation) => reservation.until > now && reservation.user !== user);
+      if (kept.length < room.reservations.length) room.reservations = kept;
+      return room.until > now || kept.length;
+    });
+  }
+};

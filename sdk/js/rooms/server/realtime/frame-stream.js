@@ -1,0 +1,85 @@
+import { Writer } from "../../shared/realtime/bytes.js";
+import { MAX_HISTORY, MAX_UNRELIABLE, writeFrameHeader } from "../../shared/realtime/protocol.js";
+/** @import { Session } from "@trunkline/backend" */
+/** @import { StreamStart } from "../../shared/realtime/protocol.js" */
+/** @import { Simulation } from "./simulation.js" */
+
+/** @typedef {{ number: number, tick: number, view: unknown }} Frame */
+
+/** A client whose acknowledgements lag by more than this gets fewer frames, down to one in this time. */
+const MAX_LAG_MS = 1000;
+const UNRELIABLE = { unreliable: true };
+
+const writer = new Writer();
+
+/**
+ * Sends one client its views in a real-time room. Each frame is a delta from the last one that the client has acknowledged, so any frame
+ * may be lost or skipped.
+ */
+export class FrameStream {
+  #simulation;
+  /** @type {Frame | undefined} */
+  #base;
+  /** The frames after the base, oldest first. @type {Frame[]} */
+  #unacknowledged = [];
+  #number = 0;
+  /** The last frame that was too large to be unreliable. Waiting for it keeps such frames from queueing up. */
+  #oversized = 0;
+
+  /** @param {Simulation} simulation @param {number} id @param {string} page */
+  constructor(simulation, id, page) {
+    this.#simulation = simulation;
+    this.id = id;
+    this.page = page;
+  }
+
+  get hasStarted() {
+    return this.#base !== undefined;
+  }
+
+  /** Whether the client should get the frame of this tick. */
+  get isReady() {
+    if (this.#oversized > (this.#base?.number ?? 0)) return false;
+    const { tick, settings } = this.#simulation, frames = this.#unacknowledged, maxLag = Math.max(MAX_LAG_MS / settings.tickEvery, 4);
+    const lag = frames.length ? tick - frames[0].tick : 0;
+    return lag <= maxLag || tick - frames[frames.length - 1].tick >= Math.min(lag / 4, maxLag);
+  }
+
+  /** Returns the fields of the JSON message that starts the stream. @param {Session} session @param {unknown} view */
+  describe(session, view) {
+    const { tick, settings: { tickEvery, inputsPerPacket, inputs, decimals, codec } } = this.#simulation;
+    /** @type {StreamStart} */
+    const realtime = { stream: this.id, tick, applied: this.#queueOf(session).applied, tickEvery, inputsPerPacket, inputs, decimals };
+    return JSON.stringify({ view: codec.round(view), realtime }).slice(1, -1);
+  }
+
+  /** Call it once that message is sent. @param {unknown} view */
+  start(view) {
+    this.#base = { number: 0, tick: this.#simulation.tick, view };
+  }
+
+  /** @param {Session} session @param {unknown} view @param {boolean} isReliable */
+  send(session, view, isReliable) {
+    const base = /** @type {Frame} */ (this.#base), { tick } = this.#simulation, { applied, received } = this.#queueOf(session), number = this.#number + 1;
+    writer.length = 0;
+    writeFrameHeader(writer, { stream: this.id, number, base: base.number, tick, applied, received });
+    writer.append(this.#simulation.deltaOf(base.view, view));
+
+    const isOversized = writer.length > MAX_UNRELIABLE;
+    session.send(writer.bytes, isReliable || isOversized ? undefined : UNRELIABLE);
+    this.#number = number;
+    if (isOversized) this.#oversized = number;
+    if (this.#unacknowledged.push({ number, tick, view }) >= MAX_HISTORY) this.#unacknowledged.shift();
+  }
+
+  /** @param {number} number */
+  acknowledge(number) {
+    const index = number - (this.#unacknowledged[0]?.number ?? Infinity);
+    if (index >= 0 && index < this.#unacknowledged.length) this.#base = this.#unacknowledged.splice(0, index + 1)[index];
+  }
+
+  /** @param {Session} session */
+  #queueOf(session) {
+    return this.#simulation.inputs.queueOf(session.user, this.page);
+  }
+}

@@ -1,0 +1,135 @@
+// Queues the inputs of a room's clients, and releases them at the pace of the ticks.
+
+import { isRecord } from "../../shared/json.js";
+import { malformed } from "../../shared/realtime/bytes.js";
+import { DeltaCodec } from "../../shared/realtime/delta.js";
+import { MAX_INPUT, maxPending } from "../../shared/realtime/protocol.js";
+/** @import { Session } from "@trunkline/backend" */
+/** @import { Reader } from "../../shared/realtime/bytes.js" */
+/** @import { PacketHeader } from "../../shared/realtime/protocol.js" */
+/** @import { RealtimeSettings } from "./settings.js" */
+
+/** The last applied input of each client. It lets clients resend the others after a move. @typedef {[user: string, page: string, applied: number][]} SavedInputs */
+/** One tick's inputs of one client, as a JSON object by name. @typedef {{ number: number, names: string[], json: string, session: Session }} QueuedInput */
+/** `credit` counts the ticks in which the user had no input. @typedef {{ credit: number, queues: Map<string, InputQueue> }} Player */
+
+/** How much lost time late inputs may make up for. */
+const CATCH_UP_MS = 250;
+const MAX_PAGES = 4;
+
+const codec = new DeltaCodec();
+
+/** The numbered inputs of one client. */
+export class InputQueue {
+  /** @type {QueuedInput[]} */
+  waiting = [];
+  #newest;
+  #limit;
+  /** The recent inputs by number, as bases for deltas. @type {Map<number, unknown>} */
+  #values = new Map();
+
+  /** @param {number} applied @param {number} limit */
+  constructor(applied, limit) {
+    this.applied = applied;
+    this.#newest = applied;
+    this.#limit = limit;
+  }
+
+  get received() {
+    return this.#values.has(this.#newest) ? this.#newest : 0;
+  }
+
+  /** Queues the new inputs of a packet, and throws if it is malformed. @param {PacketHeader} header @param {Reader} reader @param {Session} session */
+  receive({ first, hasBase }, reader, session) {
+    let value = hasBase ? this.#values.get(first - 1) : undefined;
+    if (hasBase && value === undefined) return; // the next frame tells the client
+
+    for (let number = first; !reader.isAtEnd; number++) {
+      value = codec.decode(reader, value);
+      if (number >= first + this.#limit || !isRecord(value) || sizeOf(value, MAX_INPUT) > MAX_INPUT) throw malformed();
+      if (number < this.#newest) continue;
+      this.#values.set(number, value);
+      if (number > this.#newest) this.waiting.push({ number, names: Object.keys(value), json: JSON.stringify(value), session });
+      this.#newest = number;
+    }
+
+    while (this.waiting.length > this.#limit) this.take();
+    for (const number of this.#values.keys()) {
+      if (this.#values.size <= 2 * this.#limit) break;
+      this.#values.delete(number);
+    }
+  }
+
+  take() {
+    const input = /** @type {QueuedInput} */ (this.waiting.shift());
+    this.applied = input.number;
+    return input;
+  }
+}
+
+/** Returns a lower bound of a value's size as JSON. It stops at the limit, because a short delta can repeat a part many times. @param {any} value @param {number} limit */
+function sizeOf(value, limit) {
+  if (typeof value !== "object" || !value) return typeof value === "string" ? value.length + 1 : 1;
+  let size = 1;
+  for (const key of Object.keys(value)) {
+    size += Array.isArray(value) ? 1 : key.length + 1;
+    if (size > limit) break;
+    size += sizeOf(value[key], limit - size);
+  }
+  return size;
+}
+
+/** All inputs of a room. A user's tabs share one input per tick, so that neither more tabs nor faster sending gains anything. */
+export class Inputs {
+  /** @type {Map<string, Player>} */
+  #players = new Map();
+  #settings;
+  #limit;
+
+  /** @param {RealtimeSettings} settings @param {SavedInputs} saved */
+  constructor(settings, saved) {
+    this.#settings = settings;
+    this.#limit = maxPending(settings.tickEvery);
+    for (const [user, page, applied] of saved) this.queueOf(user, page, applied);
+    for (const player of this.#players.values()) player.credit = this.#limit; // for the inputs of the pause
+  }
+
+  /** @param {string} user @param {string} page */
+  queueOf(user, page, applied = 0) {
+    let player = this.#players.get(user);
+    if (!player) this.#players.set(user, player = { credit: 0, queues: new Map() });
+    const { queues } = player;
+    let queue = queues.get(page);
+    if (!queue) queues.set(page, queue = new InputQueue(applied, this.#limit));
+    if (queues.size > MAX_PAGES) queues.delete(queues.keys().next().value ?? "");
+    return queue;
+  }
+
+  /** Returns the inputs for the next tick, and drops those of users who have left. @param {ReadonlySet<string>} online */
+  take(online) {
+    const { tickEvery, inputsPerPacket } = this.#settings;
+    /** @type {QueuedInput[]} */
+    const due = [];
+    for (const [user, player] of this.#players) {
+      if (!online.has(user)) {
+        this.#players.delete(user);
+        continue;
+      }
+      if (player.credit < Math.max(CATCH_UP_MS / tickEvery, 1)) player.credit++;
+      for (const queue of player.queues.values()) {
+        const wanted = Math.min(queue.waiting.length > inputsPerPacket + 1 ? 2 : 1, queue.waiting.length, player.credit);
+        for (let i = 0; i < wanted; i++) due.push(queue.take());
+        player.credit -= wanted;
+      }
+    }
+    return due;
+  }
+
+  /** @returns {SavedInputs | undefined} */
+  save() {
+    /** @type {SavedInputs} */
+    const saved = [];
+    for (const [user, { queues }] of this.#players) for (const [page, { applied }] of queues) if (applied) saved.push([user, page, applied]);
+    return saved.length ? saved : undefined;
+  }
+}

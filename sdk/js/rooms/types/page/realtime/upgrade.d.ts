@@ -1,0 +1,24 @@
+/** @import { Connection, Listener } from "../link.js" */
+import type { Connection, Listener } from "../link.js";
+export type Session = Connection & {
+    transport?: string;
+    rtt?: number;
+};
+export type OpenSession = (listener: Listener, options?: {
+    unreliable: boolean;
+}) => Session;
+/**
+ * Holds a room's current session, and replaces its WebSocket with WebTransport once that works. Starting with WebTransport would delay
+ * every join, and by 5 s on a network that blocks UDP.
+ */
+export declare class UpgradableSession {
+    #private;
+    /** @type {Session} */
+    current: Session;
+    /** @param {OpenSession} open @param {Listener} listener gets the events of the current session */
+    constructor(open: OpenSession, listener: Listener);
+    upgrade(): void;
+    close(): Promise<void>;
+    /** Closes the replaced session. Call it once the room has answered on the new one, so that the user never counts as offline. */
+    retire: () => void;
+}

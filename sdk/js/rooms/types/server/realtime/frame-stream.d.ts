@@ -1,0 +1,29 @@
+import type { Session } from "@trunkline/backend";
+import type { Simulation } from "./simulation.js";
+export type Frame = {
+    number: number;
+    tick: number;
+    view: unknown;
+};
+/**
+ * Sends one client its views in a real-time room. Each frame is a delta from the last one that the client has acknowledged, so any frame
+ * may be lost or skipped.
+ */
+export declare class FrameStream {
+    #private;
+    id: number;
+    page: string;
+    /** @param {Simulation} simulation @param {number} id @param {string} page */
+    constructor(simulation: Simulation, id: number, page: string);
+    get hasStarted(): boolean;
+    /** Whether the client should get the frame of this tick. */
+    get isReady(): boolean;
+    /** Returns the fields of the JSON message that starts the stream. @param {Session} session @param {unknown} view */
+    describe(session: Session, view: unknown): string;
+    /** Call it once that message is sent. @param {unknown} view */
+    start(view: unknown): void;
+    /** @param {Session} session @param {unknown} view @param {boolean} isReliable */
+    send(session: Session, view: unknown, isReliable: boolean): void;
+    /** @param {number} number */
+    acknowledge(number: number): void;
+}

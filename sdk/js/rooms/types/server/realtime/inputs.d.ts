@@ -1,0 +1,40 @@
+import type { Session } from "@trunkline/backend";
+import type { Reader } from "../../shared/realtime/bytes.js";
+import type { PacketHeader } from "../../shared/realtime/protocol.js";
+import type { RealtimeSettings } from "./settings.js";
+export type SavedInputs = [user: string, page: string, applied: number][];
+export type QueuedInput = {
+    number: number;
+    names: string[];
+    json: string;
+    session: Session;
+};
+export type Player = {
+    credit: number;
+    queues: Map<string, InputQueue>;
+};
+/** The numbered inputs of one client. */
+export declare class InputQueue {
+    #private;
+    applied: number;
+    /** @type {QueuedInput[]} */
+    waiting: QueuedInput[];
+    /** @param {number} applied @param {number} limit */
+    constructor(applied: number, limit: number);
+    get received(): number;
+    /** Queues the new inputs of a packet, and throws if it is malformed. @param {PacketHeader} header @param {Reader} reader @param {Session} session */
+    receive({ first, hasBase }: PacketHeader, reader: Reader, session: Session): void;
+    take(): QueuedInput;
+}
+/** All inputs of a room. A user's tabs share one input per tick, so that neither more tabs nor faster sending gains anything. */
+export declare class Inputs {
+    #private;
+    /** @param {RealtimeSettings} settings @param {SavedInputs} saved */
+    constructor(settings: RealtimeSettings, saved: SavedInputs);
+    /** @param {string} user @param {string} page */
+    queueOf(user: string, page: string, applied?: number): InputQueue;
+    /** Returns the inputs for the next tick, and drops those of users who have left. @param {ReadonlySet<string>} online */
+    take(online: ReadonlySet<string>): QueuedInput[];
+    /** @returns {SavedInputs | undefined} */
+    save(): SavedInputs | undefined;
+}
