@@ -12,14 +12,16 @@ const guide = ["typed-rooms", "views", "frontend", "lifecycle", "store", "alarms
 
 test("the example and the guide compile, and each wrong name, payload and result fails on its line with a message that names it", (t) => {
   const folder = typedProject(t);
-  cpSync(inSDK("test/testdata/typed.ts"), join(folder, "typed.ts"));
+  const samples = ["typed.ts", "realtime.ts"];
+  for (const name of samples) cpSync(inSDK("test/testdata", name), join(folder, name));
   writeFileSync(join(folder, "ws.d.ts"), 'declare module "ws";');
   const programs = [...guide.matchAll(/^```ts\n\/\/ (\S+\.ts)\n(import .*?)^```/gms)];
   for (const [, name, text] of programs) writeFileSync(join(folder, `guide-${name}`), text.replaceAll('from "./', 'from "./guide-'));
   assert.ok(programs.length >= 6);
 
-  const errors = tsc("-p", folder), lines = readFileSync(join(folder, "typed.ts"), "utf8").split("\n");
-  const expected = lines.map((line, i) => ({ place: `typed.ts(${i + 1},`, text: line.split(" // error: ")[1] })).filter(({ text }) => text);
+  const errors = tsc("-p", folder), linesOf = (name) => readFileSync(join(folder, name), "utf8").split("\n");
+  const expected = samples.flatMap((name) => linesOf(name).map((line, i) => ({ place: `${name}(${i + 1},`, text: line.split(" // error: ")[1] })))
+    .filter(({ text }) => text);
   assert.deepEqual(errors.filter((error) => !expected.some(({ place, text }) => error.includes(place) && error.includes(text))), []);
   assert.equal(errors.length, expected.length, errors.join("\n"));
 });

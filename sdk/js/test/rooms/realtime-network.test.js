@@ -1,0 +1,228 @@
+// Real-time rooms and `smooth` over a simulated network, in fake time.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { z } from "zod";
+import { networkOf, smooth } from "../../rooms/page/play.js";
+import { RealtimeRoom, call, input } from "../../rooms/server/rooms.js";
+import { Writer } from "../../rooms/shared/realtime/bytes.js";
+import { DeltaCodec } from "../../rooms/shared/realtime/delta.js";
+import { writePacketHeader } from "../../rooms/shared/realtime/protocol.js";
+import { until } from "../clock.js";
+import { World, pass, render } from "../realtime.js";
+
+const walk = (player, speed) => void (player.x += speed);
+
+class Field extends RealtimeRoom {
+  state = { ticks: 0, ball: { x: 0, aim: 3 }, players: {}, said: [], shots: [] };
+  join() { this.state.players[this.user] = { x: 0 }; }
+  view() { return this.state; }
+  tick() {
+    const { ball, shots } = this.state;
+    this.state.ticks++;
+    ball.x += 10;
+    ball.aim = ball.aim === 3 ? -3 : 3;
+    for (const shot of shots) shot.x += 10;
+  }
+  walk = input(z.number().max(10), (speed) => walk(this.state.players[this.user], speed));
+  say = input(z.number(), (number) => void this.state.said.push(number));
+  edit = call(z.any(), (changes) => void Object.assign(this.state, changes));
+}
+
+const smoothed = (room, user) => smooth(room, { interpolate: ["x"], angles: ["aim"], own: (view) => view.players[user], predict: { walk } });
+const stepsOf = (values) => values.slice(1).map((value, i) => value - values[i]);
+const upTo = (count) => Array.from({ length: count }, (_, i) => i + 1);
+
+function packet(stream, first, values) {
+  const writer = new Writer();
+  writePacketHeader(writer, { stream, frame: 0, first, hasBase: false });
+  values.forEach((value, i) => new DeltaCodec().encode(writer, values[i - 1], value));
+  return writer.bytes;
+}
+
+// Each input takes effect once and in order, despite packet loss.
+test("inputs survive loss and reordering, and ticks hurry no commit", async (t) => {
+  const world = new World(t, Field, { loss: 0.3, jitter: 80 }), ann = await world.join("ann"), commits = world.hurriedCommits;
+  for (const number of upTo(100)) {
+    ann.say(number);
+    await pass(70);
+  }
+  await until(() => ann.state.said.length === 100);
+  assert.deepEqual([ann.state.said, world.hurriedCommits, world.errors], [upTo(100), commits, []]);
+});
+
+test("a client that sends an input on every mouse move sends its last value once per tick", async (t) => {
+  const world = new World(t, Field), ann = await world.join("ann");
+  for (const number of upTo(250)) {
+    ann.say(number);
+    await pass(4);
+  }
+  await pass(200);
+  assert.equal(world.state.said.at(-1), 250);
+  assert.ok(world.state.said.length >= 19 && world.state.said.length <= 23, String(world.state.said.length));
+});
+
+// Sending inputs faster, or from more tabs, does not move a player faster.
+test("a cheater gets one input per tick, and a flood ends only that session", async (t) => {
+  const world = new World(t, Field), tabs = [await world.join("eve"), await world.join("eve")], ann = await world.join("ann");
+  const frame = smoothed(ann, "ann"), start = world.state.ticks;
+  let first = 1;
+  const cheat = setInterval(() => {
+    for (const { client } of world.sessions.slice(0, 2)) client.send(packet(1, first, Array(10).fill({ walk: 10 })), { unreliable: true });
+    first += 10;
+  }, 25);
+  await render(frame, 4000, () => ({ walk: 10 }));
+  clearInterval(cheat);
+  const { players, ticks } = world.state;
+  assert.ok(players.eve.x <= 10 * (ticks - start + 5) && players.eve.x > 700 && players.ann.x > 700, JSON.stringify(players));
+
+  for (let i = 0; i < 600; i++) world.sessions[0].client.send(packet(1, 1, []));
+  world.sessions[1].client.send(Uint8Array.of(2, 1, 0, 2, 9));
+  await pass(200);
+  assert.deepEqual([...tabs.map(({ error }) => error.code), ann.status, world.errors], ["too-many-inputs", "invalid-message", "connected", []]);
+});
+
+test("a client that receives nothing gets few frames, and then skips ahead", async (t) => {
+  const world = new World(t, Field), ann = await world.join("ann"), [session] = world.sessions, seen = [];
+  session.isDeaf = true;
+  await pass(30_000);
+  assert.ok(session.sent.length < 70, `${session.sent.length} frames in 600 ticks`);
+
+  ann.subscribe(() => seen.push(ann.state.ticks));
+  session.isDeaf = false;
+  await pass(2000);
+  assert.ok(seen[0] >= 600 && seen.length > 15 && world.state.ticks - ann.state.ticks <= 1, String(seen));
+});
+
+test("oversized frames are sent one at a time", async (t) => {
+  class Noise extends Field {
+    view() { return { ticks: this.state.ticks, text: String(this.state.ticks).repeat(40_000) }; }
+  }
+  const world = new World(t, Noise, { delay: 200, loss: 1 }), ann = await world.join("ann");
+  await pass(4000);
+  const frames = world.sessions[0].sent;
+  assert.ok(frames.length >= 8 && frames.length <= 13 && frames.every(({ isReliable }) => isReliable), String(frames.length));
+  assert.ok(world.state.ticks - ann.state.ticks <= 14 && ann.state.text === String(ann.state.ticks).repeat(40_000));
+});
+
+test("a call resolves with its effect in the view, even if every datagram is lost", async (t) => {
+  const world = new World(t, Field, { loss: 1 }), ann = await world.join("ann");
+  let said;
+  void ann.edit({ said: ["hi"] }).then(() => said = ann.state.said);
+  await until(() => said);
+  assert.deepEqual(said, ["hi"]);
+});
+
+test("other entities move evenly despite loss and jitter, and angles turn the shorter way", async (t) => {
+  const world = new World(t, Field, { loss: 0.05, jitter: 15 }), frame = smoothed(await world.join("ann"), "ann");
+  await render(frame, 2000);
+  const drawn = await render(frame, 5000), steps = stepsOf(drawn.map(({ ball }) => ball.x));
+  assert.ok(steps.filter((step) => Math.abs(step - 3.2) > 0.8).length < 5, steps.map(Math.round).join());
+  assert.ok(drawn.every(({ ball }) => Math.abs(ball.aim) >= 3));
+});
+
+test("the own entity responds immediately, and moves evenly ahead of the room", async (t) => {
+  const world = new World(t, Field, { delay: 100, loss: 0.05 }), frame = smoothed(await world.join("ann"), "ann");
+  await render(frame, 500);
+  const early = await render(frame, 100, () => ({ walk: 10 }));
+  assert.deepEqual([early.at(-1).players.ann.x > 0, world.state.players.ann.x], [true, 0]);
+
+  const steps = stepsOf((await render(frame, 4000, () => ({ walk: 10 }))).map(({ players }) => players.ann.x));
+  assert.ok(steps.every((step) => step > 2 && step < 4.5), steps.map(Math.round).join(""));
+  const last = (await render(frame, 1000)).at(-1);
+  assert.equal(last.players.ann.x, world.state.players.ann.x);
+});
+
+test("a small correction fades in, and a teleport shows without a glide", async (t) => {
+  const world = new World(t, Field), ann = await world.join("ann"), frame = smoothed(ann, "ann");
+  await render(frame, 500, () => ({ walk: 10 }));
+  await render(frame, 500);
+  const { x } = world.state.players.ann;
+  void ann.edit({ players: { ann: { x: x + 30 } } });
+  const corrected = (await render(frame, 1000)).map(({ players }) => players.ann.x);
+  assert.ok(Math.max(...stepsOf(corrected)) < 8 && corrected.at(-1) === x + 30, corrected.join());
+
+  void ann.edit({ players: { ann: { x: 9000 } }, ball: { x: 9000, aim: 3 } });
+  const drawn = await render(frame, 1000), places = drawn.flatMap(({ players, ball }) => [players.ann.x, ball.x]);
+  assert.ok(places.every((place) => place < 1000 || place >= 9000) && places.at(-1) > 9000 && places.at(-2) === 9000);
+});
+
+test("entities in a list are followed by ID while others spawn and vanish", async (t) => {
+  class Guns extends Field {
+    tick() {
+      super.tick();
+      const { ticks, shots } = this.state;
+      if (ticks % 3 === 0) shots.push({ id: ticks, x: 1000 * ticks });
+      if (shots.length > 4) shots.shift();
+    }
+  }
+  const world = new World(t, Guns), drawn = await render(smoothed(await world.join("ann"), "ann"), 3000), shots = drawn.flatMap((view) => view.shots);
+  assert.ok(shots.every(({ id, x }) => x >= 1000 * id && x <= 1000 * id + 130));
+  assert.ok(shots.filter(({ x }) => x % 10).length > shots.length / 2);
+});
+
+test("a tab that was hidden resumes in the present, without a burst of inputs", async (t) => {
+  const world = new World(t, Field), frame = smoothed(await world.join("ann"), "ann");
+  await render(frame, 1000, () => ({ walk: 10 }));
+  await pass(60_000);
+  const { x } = world.state.players.ann, [first] = await render(frame, 20, () => ({ walk: 10 }));
+  assert.ok(world.state.ball.x - first.ball.x <= 40);
+  await render(frame, 1000);
+  assert.equal(world.state.players.ann.x, x + 10);
+});
+
+// A move loses no input and repeats none.
+test("the own entity keeps moving through a deploy, and the room catches up", async (t) => {
+  const world = new World(t, Field), frame = smoothed(await world.join("ann"), "ann");
+  const playing = render(frame, 4000, () => ({ walk: 10 }));
+  await pass(1010);
+  await world.replaceBackend(world.save(), 400);
+  const steps = stepsOf((await playing).map(({ players }) => players.ann.x)).slice(5);
+  assert.ok(steps.every((step) => step > 2 && step < 4.5), steps.map(Math.round).join(""));
+  const last = (await render(frame, 500)).at(-1);
+  assert.deepEqual([last.players.ann.x, world.errors], [world.state.players.ann.x, []]);
+  assert.ok(world.state.ball.x - last.ball.x <= 40);
+});
+
+test("after a crash, the picture and the inputs continue from the checkpoint", async (t) => {
+  const world = new World(t, Field), frame = smoothed(await world.join("ann"), "ann"), held = () => ({ walk: 10 });
+  await render(frame, 1000, held);
+  const checkpoint = world.save();
+  await render(frame, 900, held);
+  await Promise.all([world.replaceBackend(checkpoint, 3000), render(frame, 4000, held)]);
+  const steps = stepsOf((await render(frame, 3000, held)).slice(-60).map(({ ball }) => ball.x)), last = (await render(frame, 1000)).at(-1);
+  assert.ok(steps.every((step) => step > 2 && step < 4.5), steps.map(Math.round).join(""));
+  assert.deepEqual([last.players.ann.x, world.errors], [world.state.players.ann.x, []]);
+  assert.ok(last.players.ann.x > 900);
+});
+
+for (const [second, expected] of [["webtransport", "webtransport"], ["websocket", "websocket"], [undefined, "websocket"]]) {
+  test(`a client plays on its WebSocket until it has tried WebTransport, and gets ${second ?? "no answer"}`, async (t) => {
+    let joins = 0;
+    class Counted extends Field {
+      join() { joins++; }
+    }
+    const world = new World(t, Counted), ann = await world.join("ann", ["websocket", second]);
+    for (const number of upTo(20)) {
+      ann.say(number);
+      await pass(60);
+    }
+    await pass(300);
+    assert.deepEqual([networkOf(ann).transport, world.sessions.length, joins, ann.state.said], [expected, 1, 1, upTo(20)]);
+  });
+}
+
+test("a tick that overruns its interval is logged with its duration, once in a while", async (t) => {
+  const real = performance.now.bind(performance);
+  let spent = 0;
+  t.mock.method(performance, "now", () => real() + spent);
+  class Slow extends Field {
+    tick() { spent += ++this.state.ticks > 10 ? 80 : 49; }
+  }
+  const world = new World(t, Slow);
+  await world.join("ann");
+  await until(() => world.state.ticks === 10);
+  assert.deepEqual(world.warnings, []);
+  await until(() => world.state.ticks === 30);
+  assert.deepEqual(world.warnings, ['trunkline: test.tick in room "test" took 80 ms with its inputs and views, which exceeds its interval of 50 ms']);
+});
