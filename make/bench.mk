@@ -16,8 +16,12 @@ bench-rooms-state: $(JS_TOOLS) ## compare the CPU time and memory of typed rooms
 bench-rooms-plain: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare typed rooms with plain handlers and Colyseus
 	node $(JS)/bench/rooms.js
 
-# Rivet needs Node 22 or later, so an older Node gives way to the pinned one.
+# Rivet and the arena need Node 22 or later, so an older Node gives way to the pinned one.
 DURABLE_NODE = $(shell node -e 'process.exit(+(parseInt(process.versions.node) < 22))' && echo node || echo $(RUNTIMES)/node)
+
+bench-arena: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare a real-time room with Colyseus: make bench-arena ARENA="--rooms 10 trunkline colyseus"
+	@command -v $(DURABLE_NODE) >/dev/null || $(MAKE) $(RUNTIMES)
+	$(DURABLE_NODE) $(JS)/bench/arena/main.js $(ARENA)
 
 # Rivet has fixed ports and telemetry, so the benchmark gets a network namespace with only loopback.
 bench-rooms-durable: build $(JS_TOOLS) $(JS)/bench/durable/node_modules/.package-lock.json ## compare durable calls with workerd and Rivet, and measure large rooms (needs root, installs PostgreSQL)

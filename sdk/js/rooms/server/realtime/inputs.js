@@ -25,45 +25,48 @@ export class InputQueue {
   waiting = [];
   #newest;
   #limit;
-  /** The recent inputs by number, as bases for deltas. @type {Map<number, unknown>} */
-  #values = new Map();
+  /** A ring of the recent inputs, as bases for deltas. @type {({ number: number, value: unknown } | undefined)[]} */
+  #recent;
 
   /** @param {number} applied @param {number} limit */
   constructor(applied, limit) {
     this.applied = applied;
     this.#newest = applied;
     this.#limit = limit;
+    this.#recent = Array.from({ length: 2 * limit });
   }
 
   get received() {
-    return this.#values.has(this.#newest) ? this.#newest : 0;
+    return this.#valueOf(this.#newest) ? this.#newest : 0;
   }
 
   /** Queues the new inputs of a packet, and throws if it is malformed. @param {PacketHeader} header @param {Reader} reader @param {Session} session */
   receive({ first, hasBase }, reader, session) {
-    let value = hasBase ? this.#values.get(first - 1) : undefined;
+    let value = hasBase ? this.#valueOf(first - 1) : undefined;
     if (hasBase && value === undefined) return; // the next frame tells the client
 
     for (let number = first; !reader.isAtEnd; number++) {
       value = codec.decode(reader, value);
       if (number >= first + this.#limit || !isRecord(value) || sizeOf(value, MAX_INPUT) > MAX_INPUT) throw malformed();
       if (number < this.#newest) continue;
-      this.#values.set(number, value);
+      this.#recent[number % this.#recent.length] = { number, value };
       if (number > this.#newest) this.waiting.push({ number, names: Object.keys(value), json: JSON.stringify(value), session });
       this.#newest = number;
     }
 
     while (this.waiting.length > this.#limit) this.take();
-    for (const number of this.#values.keys()) {
-      if (this.#values.size <= 2 * this.#limit) break;
-      this.#values.delete(number);
-    }
   }
 
   take() {
     const input = /** @type {QueuedInput} */ (this.waiting.shift());
     this.applied = input.number;
     return input;
+  }
+
+  /** @param {number} number */
+  #valueOf(number) {
+    const entry = this.#recent[number % this.#recent.length];
+    return entry?.number === number ? entry.value : undefined;
   }
 }
 
