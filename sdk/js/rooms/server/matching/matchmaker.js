@@ -10,7 +10,11 @@ import { Room, refuse } from "../room.js";
 /** @import { RoomClass } from "../../shared/types.js" */
 
 /** What a room with players and a free seat reports. @typedef {{ region: string, users: readonly string[] }} Report */
-/** @typedef {Report & { id: string, until: number, reservations: { user: string, until: number }[] }} OpenRoom */
+/**
+ * `reserved` has the users who are on their way, oldest first, and `deadlines` has their reservations' ends. Lists of primitives keep a
+ * search through all rooms cheap.
+ * @typedef {Report & { id: string, until: number, reserved: string[], deadlines: number[] }} OpenRoom
+ */
 
 const RESERVATION_MS = 10_000;
 /** How often an open room repeats its report. That also keeps the matchmaker loaded, with the default `releaseAfter`. */
@@ -22,14 +26,19 @@ const List = {
   "~standard": { version: 1, vendor: "trunkline", validate: (value) => Array.isArray(value) ? { value } : { issues: [{ message: "expected a list" }] } },
 };
 
-/** @param {OpenRoom} room */
-const seatedIn = ({ users, reservations }) => new Set([...users, ...reservations.map(({ user }) => user)]);
+/** @param {OpenRoom} room @param {number} index */
+function cancel({ reserved, deadlines }, index) {
+  if (index >= 0) for (const list of [reserved, deadlines]) list.splice(index, 1);
+}
+
+/** A prefix keeps a user ID from naming a built-in property. @param {string} user */
+const keyOf = (user) => `:${user}`;
 
 /** Returns the class of a kind's matchmakers. A room's ID is its key. @param {number} seats @param {number} version @returns {RoomClass<any>} */
 export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
   static optimistic = true;
   version = version;
-  state = { rooms: /** @type {OpenRoom[]} */ ([]), answers: /** @type {{ user: string, id: string }[]} */ ([]) };
+  state = { rooms: /** @type {OpenRoom[]} */ ([]), answers: /** @type {Record<string, string>} */ ({}) };
 
   /** @param {object} saved */
   migrate(saved) {
@@ -42,18 +51,16 @@ export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
   }
 
   view() {
-    const { user } = this;
-    return this.state.answers.find((answer) => answer.user === user)?.id;
+    return this.state.answers[keyOf(this.user)];
   }
 
   join() {
     if (!KEY.test(this.id)) return refuse("invalid-key");
-    this.state.answers.push({ user: this.user, id: this.#reserve([]) });
+    this.state.answers[keyOf(this.user)] = this.#reserve([]);
   }
 
   leave() {
-    const { user } = this;
-    this.state.answers = this.state.answers.filter((answer) => answer.user !== user);
+    delete this.state.answers[keyOf(this.user)];
   }
 
   find = call(List, (refused) => this.#reserve(refused));
@@ -62,8 +69,9 @@ export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
   report(id, report) {
     const { rooms } = this.state, index = rooms.findIndex((room) => room.id === id), known = rooms[index];
     if (!report) return void (known && rooms.splice(index, 1));
-    const reservations = known?.reservations.filter(({ user }) => !report.users.includes(user)) ?? [];
-    rooms[known ? index : rooms.length] = { id, ...report, until: Date.now() + LISTING_MS, reservations };
+    const room = { id, ...report, until: Date.now() + LISTING_MS, reserved: known?.reserved ?? [], deadlines: known?.deadlines ?? [] };
+    for (const user of report.users) cancel(room, room.reserved.indexOf(user));
+    rooms[known ? index : rooms.length] = room;
     this.alarmAt ??= Date.now() + LISTING_MS;
   }
 
@@ -80,23 +88,25 @@ export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
     let best, bestCount = 0;
     for (const room of this.state.rooms) {
       if (room.region !== region || refused.includes(room.id)) continue;
-      const seated = seatedIn(room), count = seated.has(user) ? Infinity : seated.size < seats ? seated.size : 0;
-      if (count > bestCount) [best, bestCount] = [room, count];
+      if (room.users.includes(user)) return room.id;
+      const count = room.users.length + room.reserved.length;
+      if (count > bestCount && count < seats) [best, bestCount] = [room, count];
     }
 
-    if (!best) this.state.rooms.push(best = { id: matchID(randomBytes(6).toString("hex"), this.id), region, users: [], until: 0, reservations: [] });
-    best.reservations.push({ user, until: Date.now() + RESERVATION_MS });
+    if (!best) this.state.rooms.push(best = { id: matchID(randomBytes(6).toString("hex"), this.id), region, users: [], until: 0, reserved: [], deadlines: [] });
+    best.reserved.push(user);
+    best.deadlines.push(Date.now() + RESERVATION_MS);
     this.alarmAt ??= Date.now() + LISTING_MS;
     return best.id;
   }
 
   /** @param {string} [user] loses any reservation too */
-  #expire(user) {
+  #expire(user = "") {
     const now = Date.now();
     this.state.rooms = this.state.rooms.filter((room) => {
-      const kept = room.reservations.filter((reservation) => reservation.until > now && reservation.user !== user);
-      if (kept.length < room.reservations.length) room.reservations = kept;
-      return room.until > now || kept.length;
+      cancel(room, room.reserved.indexOf(user));
+      while (room.deadlines[0] <= now) cancel(room, 0);
+      return room.until > now || room.reserved.length;
     });
   }
 };
