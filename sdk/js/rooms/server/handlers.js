@@ -1,5 +1,5 @@
 import { CloseError } from "@trunkline/backend";
-import { matchmakerOf } from "../shared/matching.js";
+import { MAX_SEATED_KIND, matchmakerOf } from "../shared/matching.js";
 import { REFUSED, nameOf } from "../shared/protocol.js";
 import { PACKET } from "../shared/realtime/protocol.js";
 import { answer } from "./host/ask.js";
@@ -78,6 +78,7 @@ export function handlersOf(rooms, options = {}) {
 /** @param {Kind} kind @param {Rooms} rooms */
 function matchmakerKindOf({ name, seats, version }, rooms) {
   const own = matchmakerOf(name);
+  if (name.length > MAX_SEATED_KIND) throw new RangeError(`the name of the kind ${name} is too long for quick match; use up to ${MAX_SEATED_KIND} characters`);
   if (Object.hasOwn(rooms, own)) throw new TypeError(`quick match for ${name} needs the kind ${own}; rename yours`);
   return new Kind(own, matchmakerFor(seats, version), new Map());
 }

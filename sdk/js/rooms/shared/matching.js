@@ -2,6 +2,8 @@
 
 /** The limit keeps a room's name within 64 bytes. */
 export const KEY = /^[\w-]{0,20}$/;
+/** The length limit of a kind, less the suffix of its matchmaker. */
+export const MAX_SEATED_KIND = 26;
 const MATCH_ID = /^m-[0-9a-f]{12}(?:-([\w-]{1,20}))?$/;
 
 /** Returns the kind whose rooms hand out the seats of another kind, one room for each key. @param {string} kind */

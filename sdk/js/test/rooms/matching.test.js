@@ -89,5 +89,6 @@ test("a mistake with seats is reported when the backend starts", () => {
   assert.throws(() => seats(0), /invalid number of seats/);
   assert.throws(() => handlersOf({ table: class extends Table { create() {} } }), /both seats and create/);
   assert.throws(() => handlersOf({ table: class extends Table { more = seats(1); } }), /several fields with seats/);
+  assert.throws(() => handlersOf({ ["t".repeat(27)]: Table }), /too long for quick match/);
   assert.throws(() => handlersOf({ "table": Table, "table-match": {} }), /needs the kind table-match/);
 });

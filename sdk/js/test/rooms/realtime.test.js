@@ -56,6 +56,13 @@ test("each tick applies one input of every user, and views are personal and roun
   assert.deepEqual([bob.state.ticks, bob.state.players.ann.x, await game.do("arena", "1", ({ state }) => state.players.ann.x)], [4, 3.3, 3.26]);
 });
 
+test("an input before the first view is dropped without an error", async (t) => {
+  const { game, tick } = await open(t), cat = game.as("cat").arena("1");
+  await cat.walk(1);
+  await tick();
+  assert.deepEqual(cat.state.players.cat, { x: 0 });
+});
+
 // A real-time room's tick that throws changes nothing, and is reported.
 test("a tick runs on plain objects, and a failed one changes nothing", async (t) => {
   const { game, ann, tick } = await open(t, { allowFailures: true }), events = [];

@@ -30,7 +30,7 @@ export function needsNoCommit(host, data) {
 }
 
 /** No call has the name "", with which the test kit waits for a page's view. @param {Host} host @param {string | undefined} name */
-const isUnsaved = (host, name) => name === "" || Boolean(host.instance.calls.get(name)?.isUnsaved);
+const isUnsaved = (host, name) => name === "" || host.instance.inputs.has(name ?? "") || Boolean(host.instance.calls.get(name)?.isUnsaved);
 
 /** @param {Buffer} data */
 function read(data) {
@@ -70,6 +70,8 @@ async function handleMessage(host, session, { page, n, settled, acked, call, inp
     const stream = frames ? host.simulation?.subscribe(session, n, page) : undefined;
     return host.publish({ session, sync: n, stream, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
   }
+
+  if (frames && host.instance.inputs.has(call)) return replyUnsaved(host, session, page, { n }, undefined); // it came before the first view
 
   /** @type {Outcome} */
   let outcome = { failed: true };
