@@ -1,12 +1,16 @@
 /**
  * The package `@trunkline/rooms` has [typed rooms](https://github.com/trunkline-edge/trunkline/blob/main/docs/build/typed-rooms.md). Import
  * `connect`, `watchRoom`, `locate`, `isRefusal` and `CallError` from `@trunkline/rooms/client`, `useRoom` from `@trunkline/rooms/react`,
+ * `smooth`, `networkOf` and a `connect` that takes `PlayOptions` and returns a `PlayableGame` from `@trunkline/rooms/play`,
  * `connectServer` and `AlreadyAppliedError` from `@trunkline/rooms/server`, and `startGame` from `@trunkline/rooms/testing`.
  * @module
  */
 
-export { Refusal, Room, call, caller, copy, event, handlersOf, isDryRun, kick, refuse, serve, task } from "../../sdk/js/rooms/types/server/rooms.js";
+export {
+  RealtimeRoom, Refusal, Room, call, caller, copy, event, handlersOf, input, isDryRun, kick, refuse, seats, serve, task,
+} from "../../sdk/js/rooms/types/server/rooms.js";
 export { CallError, connect, isRefusal, locate, watchRoom } from "../../sdk/js/rooms/types/page/client.js";
+export { networkOf, smooth } from "../../sdk/js/rooms/types/page/play.js";
 export { useRoom } from "../../sdk/js/rooms/types/page/react.js";
 export { AlreadyAppliedError, connectServer } from "../../sdk/js/rooms/types/server/server-client.js";
 export { TestGame, startGame } from "../../sdk/js/rooms/types/server/testing.js";
@@ -18,7 +22,11 @@ export type { TaskInfo } from "../../sdk/js/rooms/types/server/tasks/runner.js";
 export type { Rooms, TypedOptions } from "../../sdk/js/rooms/types/server/handlers.js";
 export type { ErrorContext } from "../../sdk/js/rooms/types/server/host/reporter.js";
 export type { RoomEvent } from "../../sdk/js/rooms/types/server/room.js";
+export type { Input } from "../../sdk/js/rooms/types/server/realtime-room.js";
+export type { Seats } from "../../sdk/js/rooms/types/server/seats.js";
+export type { PlayOptions } from "../../sdk/js/rooms/types/page/play.js";
 export type { GameOptions } from "../../sdk/js/rooms/types/page/client.js";
 export type {
-  Definition, FailedPost, Game, Handle, RoomStore, ServerCallOptions, ServerClient, Snapshot, Status, UsedRoom, View,
+  Definition, FailedPost, Game, Handle, InputValues, MatchEntrance, PlayableGame, RoomStore, ServerCallOptions, ServerClient, SmoothOptions,
+  Smoothed, Snapshot, Status, UsedRoom, View,
 } from "../../sdk/js/rooms/types/shared/types.js";
