@@ -55,6 +55,12 @@ function simplifyServe(project) {
   handlers.typeArguments = handlers.typeArguments?.flatMap((given) => given.type === "reference" && given.typeArguments || given);
 }
 
+/** RealtimeRoom would repeat every member of Room. @param {import("typedoc").ProjectReflection} project */
+function dropRoomMembers(project) {
+  const members = project.children?.find(({ name }) => name === "RealtimeRoom")?.children ?? [];
+  for (const member of members.filter(({ flags }) => flags.isInherited)) project.removeReflection(member);
+}
+
 /** A table of type parameters in which no row has a description. It would only repeat the signature above it. */
 const EMPTY_TABLE = /^#+ Type Parameters\n\n(?:\| Type Parameter \|\n(?:.+\n)+|.+\n.+\n(?:.+\| {2}\|\n)+)\n/gm;
 
@@ -67,6 +73,7 @@ async function render(name, entry) {
   const app = await Application.bootstrapWithPlugins({ ...options, entryPoints: [join(import.meta.dirname, entry)], out });
   app.converter.on("resolveBegin", ({ project }) => {
     simplifyServe(project);
+    dropRoomMembers(project);
     for (const internal of Object.values(project.reflections).filter(isInternal)) project.removeReflection(internal);
   });
 
