@@ -1,4 +1,4 @@
-// The golden typed room of format 2. test/formats/README.md describes it.
+// The golden typed rooms of formats 2 and 3. test/formats/README.md describes them.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { fetchRoom } from "../../backend/backend.js";
 import { appOf } from "../../backend/secret.js";
 import { AlreadyAppliedError } from "../../rooms/server/server-client.js";
-import { Room, handlersOf, task } from "../../rooms/server/rooms.js";
+import { RealtimeRoom, Room, handlersOf, seats, task } from "../../rooms/server/rooms.js";
 import { start } from "../typed.js";
 
 const golden = JSON.parse(readFileSync(new URL("../../../../test/formats/testdata/typed-format-2.json", import.meta.url), "utf8"));
@@ -74,4 +74,24 @@ test("the golden room's receipts answer repeated calls", async (t) => {
   }
   assert.deepEqual([await retry(1), await retry(2)], [{ serverCall: 1, applied: true }, { serverCall: 1, value: 106 }]);
   assert.equal(await credit("new", 1), 107);
+});
+
+test("the golden room of format 3 is saved again with the same bytes, and admits only its players", async (t) => {
+  const saved = JSON.stringify(JSON.parse(readFileSync(new URL("../../../../test/formats/testdata/typed-format-3.json", import.meta.url), "utf8")));
+  class Arena extends RealtimeRoom {
+    seats = seats(4);
+    state = { ticks: 0, ships: {} };
+    view() { return this.state; }
+  }
+  const { arena } = handlersOf({ arena: Arena }).kinds;
+  const copy = { name: "arena:a", epoch: 0n, saved: Buffer.from(saved), signal: new AbortController().signal, track: (_, action) => action(), skipCommitWhen() {} };
+  arena.load(copy);
+  assert.equal(arena.save(copy), saved);
+
+  const game = await start(t, { arena: { save: () => saved } });
+  await game.app.do("arena:a", (room) => room.release());
+  await game.crash({ arena: Arena });
+  await game.as("ann").arena("a").joined;
+  await assert.rejects(game.as("cat").arena("a").joined, { code: "closed" });
+  assert.deepEqual(await game.as("bob").arena("a").joined, JSON.parse(saved).state);
 });
