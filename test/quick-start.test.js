@@ -146,13 +146,12 @@ async function playAtStarter(t, command) {
   assert.match(`${script.status} ${script.headers.get("content-type")}`, /^200 .*javascript/);
 
   // Like the page, the players use the project's own SDK, and reach the node through Vite.
-  const sdk = await import(pathToFileURL(createRequire(join(project, "package.json")).resolve("@trunkline/rooms/client")).href);
+  const sdk = await import(pathToFileURL(createRequire(join(project, "package.json")).resolve("@trunkline/rooms/play")).href);
   const nodes = new URL("node", page).href;
-  const ann = (await sdk.connect({ nodes, WebSocket })).lobby(), bob = (await sdk.connect({ nodes, WebSocket })).lobby();
+  const ann = await sdk.connect({ nodes, WebSocket }), bob = await sdk.connect({ nodes, WebSocket });
   t.after(() => Promise.all([ann.close(), bob.close()]));
-  const match = await ann.invite();
-  await bob.sit(match);
-  assert.equal(await bob.find(), match);
+  const first = await ann.match.match(), second = await bob.match.match();
+  assert.deepEqual([second.id, second.state.seat], [first.id, 1]);
   await Promise.all([ann.close(), bob.close()]);
 
   await dev.stop();

@@ -1,7 +1,7 @@
 package main
 
 type commands struct {
-	New   newCommand   `cmd:"" help:"Create a small game with a lobby, in TypeScript and React, to start from."`
+	New   newCommand   `cmd:"" help:"Create a small multiplayer game, in TypeScript and React, to start from."`
 	Dev   devCommand   `cmd:"" help:"Run an in-memory node for local development."`
 	Demo  demoCommand  `cmd:"" help:"Run a small cluster, kill a backend and a node, and check every message."`
 	Serve serveCommand `cmd:"" help:"Run a node."`

@@ -44,7 +44,7 @@ func (c *newCommand) Run(w *cli) error {
 		}
 	}
 
-	_, err := fmt.Fprintf(w.stdout, `Wrote a game with a lobby to %s. To play it, with Node 20.19 or later:
+	_, err := fmt.Fprintf(w.stdout, `Wrote a multiplayer game to %s. To play it, with Node 20.19 or later:
 
   cd %s
   %[3]s install

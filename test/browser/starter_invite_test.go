@@ -9,13 +9,13 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// checkInvitation needs a lobby that lists one running match.
+// checkInvitation needs a game in which nobody is waiting for an opponent.
 func checkInvitation(t *testing.T, browser *harness.Browser, url string) {
 	const markup = `<img src=x> & "Ann"`
 	host, stranger := browser.OpenStarter(t, url), browser.OpenStarter(t, url)
+	host.Click("nav button", "Invite a friend")
 	host.Submit("nav input", markup)
 	host.WaitUntil(`$("nav input").defaultValue.startsWith("<img")`)
-	host.Click("nav button", "Invite a friend")
 	link := host.WaitUntil(`$("main input").value`)
 	checkCopying(host, link)
 	host.Reload()
@@ -23,7 +23,6 @@ func checkInvitation(t *testing.T, browser *harness.Browser, url string) {
 
 	stranger.Click("nav button", "Find me a match")
 	stranger.WaitText("h2", "Waiting for an opponent")
-	stranger.WaitText("nav", "Matches: 2")
 
 	friend := browser.OpenStarter(t, link)
 	friend.WaitText("main .seat1", "(you)")
@@ -33,22 +32,24 @@ func checkInvitation(t *testing.T, browser *harness.Browser, url string) {
 
 	friend.Submit("nav input", "Bob")
 	host.WaitText("main .seat1", "Bob")
-	stranger.WaitText("nav .seat1", "Bob")
 	friend.Reload()
 	friend.Drop(1, 1)
 
-	// A third visitor watches, and keeps the match in which she waits.
 	stranger.WaitUntil(fmt.Sprintf(`location.href = %q`, link))
-	stranger.WaitDiscs(2)
-	stranger.WaitUntil(`!$("main .you")`)
-	stranger.WaitText("nav button", "Back to my match")
+	stranger.WaitText("h2", "This match already has two players")
 
-	// The lobby drops a new name when its user leaves, so only the login can bring it back.
 	friend.WaitUntil(`location.replace("/web/style.css"), true`) // other navigations leave the page connected in the back/forward cache
 	host.WaitText("main .seat1", "(away)")
 	friend.Call("Page.navigate", harness.Params{"url": link}, nil)
 	friend.WaitUntil(`$("nav input").value === "Bob"`)
 	friend.WaitText("main .seat1", "Bob (you)")
+
+	// The login carries a new name into the next match, in which the stranger no longer waits.
+	friend.Submit("nav input", "Bobby")
+	host.WaitText("main .seat1", "Bobby")
+	friend.Click("nav a", "Back to the menu")
+	friend.Click("nav button", "Find me a match")
+	friend.WaitText("main .seat0", "Bobby (you)")
 }
 
 // checkCopying copies the link with the Clipboard API, without permission for it, and without the API, as on plain HTTP.

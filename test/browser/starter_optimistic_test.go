@@ -38,11 +38,3 @@ func (p *starterProject) checkLostMoves(first, second harness.StarterWindow) {
 	second.WaitDiscs(4)
 	second.WaitUntil(`!history.state?.move && !$("#failure:popover-open") && $$(".board button:enabled").length === 0`)
 }
-
-// checkDistantOpponent treats all players as far apart. The second player's page must follow when the lobby moves that player.
-func (p *starterProject) checkDistantOpponent(first, second harness.StarterWindow) {
-	p.edit("server/game.ts", "TURN_MS = 5000", "TURN_MS = 600_000")
-	p.edit("server/lobby.ts", "match.region === caller().region", "false")
-	first.Pair(second)
-	second.WaitText("nav", "Matches: 1")
-}

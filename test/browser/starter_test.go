@@ -39,7 +39,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann, bob := browser.OpenStarter(t, url), browser.OpenStarter(t, url)
 
 	// A phone can reach only the page's port, and must not read the node's data there.
-	ann.WaitText("nav", "Matches: 0")
+	ann.WaitText("nav", "Find me a match")
 	ann.WaitUntil(`performance.getEntriesByType("resource").every(({ name }) => name.startsWith(location.origin))`)
 	for _, secret := range []string{"/.trunkline/rooms/secret", "/deploy.env"} {
 		harness.Check(t, os.WriteFile(filepath.Join(project.dir, secret), nil, 0o600))
@@ -54,7 +54,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.Drop(2, 0)
 	bob.Drop(3, 1)
 	ann.WaitDiscs(4)
-	ann.WaitUntil(`$$("[data-mark]").length === 1 && $(".board :nth-child(2) > :nth-child(2)").dataset.mark === "last" && !$(".find")`)
+	ann.WaitUntil(`$$("[data-mark]").length === 1 && $(".board :nth-child(2) > :nth-child(2)").dataset.mark === "last" && !$(".action")`)
 	project.checkNobodyLeft()
 	project.checkBrokenRoom(ann)
 	project.checkLostMoves(ann, bob)
@@ -72,36 +72,41 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGKILL))
 	ann.WaitUntil(`$$(".board .seat0").length === 3 && $$(".board .seat1").length === 2`)
 	ann.WaitText("main .seat1", "(away)")
-	bob.WaitText("nav .seat1", "(away)")
-	bob.Click("nav button", "Back to my match")
+	bob.WaitUntil(`history.back(), true`)
 	ann.WaitUntil(`!$(".away")`)
 	bob.Drop(5, 1)
 	ann.Drop(6, 0)
+	ann.WaitUntil(`$("h2").textContent === "You win"`)
 	bob.WaitUntil(`$("h2").textContent === $("main .seat0").textContent + " wins"`)
 	bob.WaitUntil(`$$("[data-mark]").length === 4 && $$(".board > :first-child [data-mark=win]").length === 4`)
-	bob.WaitText("nav", "Matches: 0")
 
 	// The next match loses its players and then its backend, so only its alarm can end it.
 	ann.Click("main button", "Play again")
 	ann.WaitText("h2", "Waiting for an opponent")
 	second := ann.WaitUntil(`location.hash.slice(1)`)
-	bob.Click("nav a", "Join") // only changes his address, like an invitation
+	bob.WaitUntil(fmt.Sprintf(`location.hash = %q`, second)) // like an invitation
 	bob.WaitText("main .seat1", "(you)")
 	project.edit("server/game.ts", "TURN_MS = 600_000, RESULT_MS = 5000", "TURN_MS = 5000, RESULT_MS = 0")
 	bob.LeaveMatch()
-	bob.WaitText("nav .seat1", "(away)")
+	ann.WaitText("main .seat1", "(away)")
 	ann.Drop(0, 3)
 	ann.WaitUntil(`$(".board .seat0")`)
 	ann.LeaveMatch()
-	ann.WaitUntil(`$$("nav .away").length === 2`)
+	harness.WaitFor(t, "the match to be saved without its players", func() bool { return project.storesText(second, `"moves":1`, `"online":[]`) })
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGKILL))
-	ann.WaitText("nav", "Matches: 0")
-	bob.WaitText("nav", "Matches: 0")
 	harness.WaitFor(t, "both matches to be deleted", func() bool { return !project.stores(first) && !project.stores(second) })
 	ann.WaitUntil(fmt.Sprintf(`location.hash = %q`, second))
-	ann.WaitText("h2", "This match is over")
+	ann.WaitText("h2", "Waiting for an opponent") // the link of a deleted match opens a new one
+	ann.WaitDiscs(0)
 
-	project.checkDistantOpponent(ann, bob)
+	project.edit("server/game.ts", "TURN_MS = 5000", "TURN_MS = 600_000")
+	project.checkComputer(ann)
+	ann.WaitUntil(`!$("nav input")`) // the match is deleted, so a search can lead to the same address
+	bob.WaitUntil(fmt.Sprintf(`location.hash = %q`, second))
+	bob.WaitText("h2", "Waiting for an opponent")
+	ann.Click("main button", "Play again")
+	ann.WaitText("main .seat1", "(you)")
+
 	checkInvitation(t, browser, url)
 	project.checkBan(browser.OpenStarter(t, url))
 	project.checkEndlessLoop()
@@ -159,17 +164,32 @@ func (p *starterProject) checkCloneWithoutProgram() {
 func (p *starterProject) checkInspection(match string) {
 	p.run("node", "--input-type=module", "-e", fmt.Sprintf(`import assert from "node:assert/strict";
 		import { fetchRoom } from "@trunkline/backend";
-		const response = await fetchRoom({ url: "http://%s:8080", secret: "dev-secret" }, "lobby", "/inspect");
-		assert.equal((await response.json()).state?.matches[0].id, %q);`, p.ip, match))
+		const response = await fetchRoom({ url: "http://%s:8080", secret: "dev-secret" }, "match:%s", "/inspect");
+		assert.equal((await response.json()).state?.players.length, 2);`, p.ip, match))
+}
+
+// checkComputer needs a player who is waiting for an opponent. She wins with an open row, which the computer blocks too late.
+func (p *starterProject) checkComputer(player harness.StarterWindow) {
+	player.Click("main button", "Play the computer")
+	player.WaitText("main .seat1", "Computer")
+	player.Drop(0, 3)
+	harness.Check(p.t, syscall.Kill(p.backendPID(), syscall.SIGKILL))
+	player.Drop(2, 2)
+	player.WaitDiscs(4)
+	player.Reload()
+	player.Drop(4, 4)
+	player.Drop(6, 5)
+	player.WaitUntil(`$("h2").textContent === "You win"`)
 }
 
 // checkBan reloads a banned guest's page, whose login then fails before React has rendered anything.
 func (p *starterProject) checkBan(guest harness.StarterWindow) {
-	guest.WaitText("nav", "Matches:")
+	guest.Click("nav button", "Invite a friend")
+	guest.WaitText("h2", "Waiting for an opponent")
 	user := guest.WaitUntil(`JSON.parse(atob(Object.entries(sessionStorage).find(([key]) => key.startsWith("trunkline login"))[1]
 		.split(".")[1].replaceAll("-", "+").replaceAll("_", "/"))).id`)
 	p.run(harness.Binary(p.t), "users", "ban", user, "--id", "--reason", "no spam", "--admin", p.lastPrinted(`console is at (\S+)`))
-	guest.WaitText("nav", "no spam")
+	guest.WaitText("h2", "no spam")
 	guest.Reload()
 	guest.WaitUntil(`!$("nav") && $("#root").textContent.includes("no spam")`)
 }
@@ -237,13 +257,16 @@ func (p *starterProject) replace(name, from, to string) {
 }
 
 // stores reports whether a record of the match has a game. A deleted room keeps only a tombstone.
-func (p *starterProject) stores(id string) bool {
+func (p *starterProject) stores(id string) bool { return p.storesText(id, `"columns"`) }
+
+// storesText reports whether one record of the match has all texts.
+func (p *starterProject) storesText(id string, texts ...string) bool {
 	room, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), "match:"+id)
 	harness.Check(p.t, err)
 	records, _ := filepath.Glob(filepath.Join(p.dir, ".trunkline", "rooms", "room-"+room.String(), "*"))
 	return slices.ContainsFunc(records, func(path string) bool {
 		record, _ := os.ReadFile(path)
-		return strings.Contains(string(record), `"columns"`)
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(string(record), text) })
 	})
 }
 

@@ -16,19 +16,15 @@ func (b *Browser) OpenStarter(t *testing.T, url string) StarterWindow {
 	return StarterWindow{tab}
 }
 
-// Pair lets two players of an empty lobby find a match, in which w begins. It returns the match's ID.
+// Pair lets two players find a match, in which w begins. Nobody else may be waiting. It returns the match's ID.
 func (w StarterWindow) Pair(second StarterWindow) string {
 	w.t.Helper()
-	w.WaitText("nav", "Matches: 0")
-	second.WaitText("nav", "Matches: 0")
 	w.Click("nav button", "Find me a match")
 	w.WaitText("h2", "Waiting for an opponent")
-	second.WaitText("nav a", "Join")
 	second.Click("nav button", "Find me a match")
 	w.WaitText("h2", "Your turn")
 	w.WaitText("main .seat0", "(you)")
 	second.WaitText("main .seat1", "(you)")
-	second.WaitText("nav a", "Your match")
 	return w.WaitUntil(`location.hash.slice(1)`)
 }
 
@@ -45,7 +41,7 @@ func (w StarterWindow) Drop(discs, column int) {
 	w.Click(fmt.Sprintf(".board button:nth-child(%d)", column+1), "")
 }
 
-// LeaveMatch returns to the lobby.
+// LeaveMatch returns to the menu.
 func (w StarterWindow) LeaveMatch() {
 	w.t.Helper()
 	w.WaitUntil(`location.hash = "", !$(".board")`)

@@ -16,7 +16,7 @@ func TestDeployStopsBrokenReleases(t *testing.T) {
 	w.publishRecords("  " + serverName + ". A " + w.address("fra"))
 	game.list("", "fra")
 	game.succeeds("deploy", "Running the tests")
-	match := startMatch(t, w.startBrowser(), gameURL, 0)
+	match := startMatch(t, w.startBrowser(), gameURL)
 	match.move()
 
 	const testsFail, rolloutFails = "the tests failed", "the game stays as it was"
@@ -29,7 +29,6 @@ func TestDeployStopsBrokenReleases(t *testing.T) {
 		return func() {
 			game.replace("server/game.ts", "VERSION = 1", "VERSION = 2")
 			game.replace("server/match.ts", "  view() {", "  migrate(saved: any) { "+body+" }\n  view() {")
-			game.replace("server/lobby.ts", "  view() {", "  migrate(saved: any) { return saved; }\n  view() {")
 		}
 	}
 	throwingMigration, lossyMigration := migrateWith(`if (saved) throw new Error("a broken release"); return saved;`), migrateWith("return { ...saved, players: saved.player ?? null };")
@@ -41,7 +40,7 @@ func TestDeployStopsBrokenReleases(t *testing.T) {
 	}{
 		{throwIn("view() {"), "deploy", "a broken release", testsFail},
 		{throwIn("join() {"), "deploy", "a broken release", testsFail},
-		{throwIn("create(first: User, byInvitation = false) {"), "deploy", "a broken release", testsFail},
+		{throwIn("#addPlayer(player: User) {"), "deploy", "a broken release", testsFail},
 		{throwIn("({ column, moves }) => {"), "deploy", "a broken release", testsFail},
 		{throwingMigration, "deploy", "a broken release", rolloutFails},
 		{lossyMigration, "deploy", "reading 'map'", rolloutFails},

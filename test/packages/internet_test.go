@@ -246,14 +246,13 @@ type match struct {
 	discs   int
 }
 
-// startMatch expects the lobby to list a number of running matches.
-func startMatch(t *testing.T, browser *harness.Browser, url string, running int) *match {
+// startMatch expects that nobody is waiting for an opponent.
+func startMatch(t *testing.T, browser *harness.Browser, url string) *match {
 	m := &match{}
 	for i, next := range []string{"Waiting for an opponent", ""} {
 		tab := browser.OpenPrivateWindow(t, url)
 		tab.AllowFailedRequests, tab.AllowHints, tab.ExpectedWarning = true, true, "Room "
 		m.players[i] = harness.StarterWindow{Tab: tab}
-		tab.WaitText("nav", fmt.Sprint("Matches: ", running+i))
 		tab.Click("nav button", "Find me a match")
 		tab.WaitText("h2", next)
 	}

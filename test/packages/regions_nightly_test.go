@@ -19,7 +19,7 @@ import (
 func TestDeployedMatchSurvivesEverything(t *testing.T) {
 	w := newInternet(t)
 	game, browser, old := growToThreeRegions(w)
-	match := startMatch(t, browser, gameURL, 1)
+	match := startMatch(t, browser, gameURL)
 	w.requireRegion(match, "syd")
 
 	before := w.describe()
@@ -171,7 +171,7 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 	if out, err := scripts.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	match := startMatch(t, w.startBrowser(), gameURL, 0)
+	match := startMatch(t, w.startBrowser(), gameURL)
 
 	game.list("", "fra")
 	game.isRejected("deploy", "the directory /var/lib/game", "--move-store")
@@ -264,7 +264,7 @@ systemctl enable --now trunkline`, zone, w.address(region), region, strings.Join
 	if now := w.servers["iad"].run("grep -v '^#' /etc/trunkline/trunkline.yaml"); now != settings+"\nstatic: \"/opt/game/page\"" {
 		t.Errorf("the settings are now:\n%s", now)
 	}
-	match := startMatch(t, w.startBrowser(), "https://"+zone, 0)
+	match := startMatch(t, w.startBrowser(), "https://"+zone)
 	w.requireRegion(match, "syd")
 
 	game.succeeds("restore "+w.servers["fra"].run("systemctl start game-backup; ls /var/backups/game"), "the cluster stays as it is")

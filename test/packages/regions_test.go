@@ -48,7 +48,7 @@ func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 	}
 
 	browser := w.startBrowser()
-	match := startMatch(t, browser, gameURL, 0)
+	match := startMatch(t, browser, gameURL)
 
 	w.boot("iad")
 	game.list(withZone, "fra", "iad", "syd")

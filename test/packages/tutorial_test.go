@@ -29,12 +29,12 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	second := site.build()
 
 	// Each player has a host of her own, because the windows of one origin are one user.
-	browser, hosts := harness.StartBrowser(t), []*staticHost{startHost(t, first), startHost(t, first)}
+	browser, hosts := harness.StartBrowser(t), []*staticHost{startHost(t, first), startHost(t, first), startHost(t, first)}
 	backend := site.startBackend(first)
 	ann, bob := browser.OpenStarter(t, hosts[0].url), browser.OpenStarter(t, hosts[1].url)
 	match := ann.Pair(bob)
 	checkFitsPhone(bob)
-	site.checkInspectionIsOff()
+	site.checkInspectionIsOff(match)
 	ann.Drop(0, 0)
 	bob.Drop(1, 1)
 
@@ -46,25 +46,30 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	ann.Reload()
 	bob.Drop(3, 1)
 
-	// A spectator gets the new page before the new backend runs, and the players get it afterwards.
+	// A third player gets the new page before the new backend runs, and the others get it afterwards.
 	earlyHost := startHost(t, second)
-	eve := browser.OpenStarter(t, earlyHost.url+"#"+match)
+	eve := browser.OpenStarter(t, earlyHost.url+"#invite-eve")
 	earlyHost.checkWaitsWithoutReload(eve)
 	ann.WaitDiscs(4)
 	backend.Stop()
 	ann.Drop(4, 0)
 	site.startBackend(second)
-	eve.WaitDiscs(5)
+	eve.WaitText("h2", "Waiting for an opponent")
 	hosts[0].checkWaitsWithoutReload(ann)
+	joe := browser.OpenStarter(t, hosts[2].url)
+	joe.Click("nav button", "Find me a match")
+	joe.WaitUntil(`$("nav").textContent.includes("Updating the game")`)
 	for _, host := range hosts {
 		host.release.Store(&second)
 	}
 	bob.Drop(5, 1)
 	ann.Drop(6, 0)
-	for _, window := range []harness.StarterWindow{ann, bob, eve} {
-		window.WaitDiscs(7)
-		window.WaitUntil(`$("h2").textContent === $("main .seat0").firstChild.textContent + " wins"`)
-	}
+	ann.WaitDiscs(7)
+	bob.WaitDiscs(7)
+	ann.WaitUntil(`$("h2").textContent === "You win"`)
+	bob.WaitUntil(`$("h2").textContent === $("main .seat0").firstChild.textContent + " wins"`)
+	joe.Click("nav button", "Find me a match")
+	joe.WaitText("h2", "Waiting for an opponent")
 }
 
 // group returns the group of the pattern's first match.
@@ -82,7 +87,7 @@ func renameField(game project) {
 	t := game.t
 	files := group(t, "Rename `columns` to `board` in (`.*`)\\. ", readPage(t, tutorial))
 	game.run(`sed -i 's/\bcolumns\b/board/g' ` + strings.NewReplacer("`", "", " and ", " ").Replace(files))
-	for _, file := range []string{"server/game.ts", "server/match.ts", "server/lobby.ts"} {
+	for _, file := range []string{"server/game.ts", "server/match.ts"} {
 		_, diff, _ := strings.Cut(blockOf(t, tutorial, "--- "+file), "\n")
 		var before, after string
 		for line := range strings.Lines(diff) {
@@ -143,10 +148,10 @@ func (s *site) startBackend(release string) *harness.Process {
 	return server.start("backend", "node "+filepath.Join(release, "main.mjs"))
 }
 
-func (s *site) checkInspectionIsOff() {
+func (s *site) checkInspectionIsOff(match string) {
 	s.game.run(s.backendVariables + ` node --input-type=module -e 'import assert from "node:assert/strict";
 		import { fetchRoom } from "@trunkline/backend";
-		const response = await fetchRoom({ url: process.env.NODE_URL, secret: process.env.APP_SECRET }, "lobby", "/inspect");
+		const response = await fetchRoom({ url: process.env.NODE_URL, secret: process.env.APP_SECRET }, "match:` + match + `", "/inspect");
 		assert.equal((await response.json()).error, "disabled");'`)
 }
 
@@ -173,7 +178,7 @@ func startHost(t *testing.T, release string) *staticHost {
 	return h
 }
 
-// checkWaitsWithoutReload waits for more than one round of checks, in which the lobby and the match each ask once.
+// checkWaitsWithoutReload waits for several of the page's checks for a new build.
 func (h *staticHost) checkWaitsWithoutReload(window harness.StarterWindow) {
 	window.WaitText("h2", "Updating the game")
 	window.WaitUntil(`globalThis.samePage = true`)

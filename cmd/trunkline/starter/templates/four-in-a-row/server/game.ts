@@ -5,7 +5,7 @@ export const COLUMNS = 7, ROWS = 6;
 /** How long a turn lasts, and how long a finished match shows its result. */
 export const TURN_MS = 30_000, RESULT_MS = 5000;
 
-/** How long an invitation waits for an absent host, and then for the first move. The host may be in another app, sharing the link. */
+/** How long an invited match waits for the first move. The host may still be in another app, sharing the link. */
 export const INVITE_MS = 300_000;
 
 export const MAX_NAME_LENGTH = 30;
@@ -14,14 +14,13 @@ export const MAX_NAME_LENGTH = 30;
 export const VERSION = 1;
 
 export type User = { user: string; name: string };
-export type Player = User & { online: boolean };
 
 export type Game = {
   players: User[]; // indexed by seat
   columns: number[][]; // the seat that owns each disc, bottom to top
   moves: number;
-  byInvitation?: boolean;
-  result?: string;
+  result?: "line" | "timeout" | "draw";
+  winner?: number; // a seat
   lastCell?: number;
   winningCells?: number[];
 };
@@ -45,27 +44,31 @@ export const turnOf = (game: { moves: number }) => game.moves % 2;
 
 export const hasSpace = (game: Game, x: number) => game.columns[x]?.length < ROWS;
 
-/** Drops the next disc into column `x`, and marks it and any winning line. Returns the result if the move ends the game. */
+/** Drops the next disc into column `x`, and sets the result if that ends the game. */
 export function play(game: Game, x: number) {
   const seat = turnOf(game);
-  const y = game.columns[x].length;
+  game.winningCells = lineAfter(game, x, seat);
+  game.lastCell = cell(x, game.columns[x].length);
   game.columns[x].push(seat);
-  game.lastCell = cell(x, y);
   game.moves++;
 
-  const lines = DIRECTIONS.map(([dx, dy]) => [cell(x, y), ...sameDiscs(game, x, y, dx, dy), ...sameDiscs(game, x, y, -dx, -dy)]);
-  game.winningCells = lines.find((line) => line.length >= 4);
-
-  if (game.winningCells) return `${game.players[seat].name} wins`;
-  if (game.moves === COLUMNS * ROWS) return "A draw";
+  if (game.winningCells) {
+    game.result = "line";
+    game.winner = seat;
+  } else if (game.moves === COLUMNS * ROWS) {
+    game.result = "draw";
+  }
 }
 
-/** Returns the run of same-player discs that extends from `x`, `y` in one direction, excluding that cell. */
-function sameDiscs(game: Game, x: number, y: number, dx: number, dy: number) {
-  const seat = game.columns[x][y];
-  const cells: number[] = [];
-  for (let n = 1; game.columns[x + n * dx]?.[y + n * dy] === seat; n++) {
-    cells.push(cell(x + n * dx, y + n * dy));
+/** Returns the cells of the winning line that a seat's disc in column `x` would complete, if any. */
+export function lineAfter(game: Game, x: number, seat: number) {
+  const y = game.columns[x].length;
+
+  function sameDiscs(dx: number, dy: number) {
+    const cells: number[] = [];
+    for (let n = 1; game.columns[x + n * dx]?.[y + n * dy] === seat; n++) cells.push(cell(x + n * dx, y + n * dy));
+    return cells;
   }
-  return cells;
+
+  return DIRECTIONS.map(([dx, dy]) => [cell(x, y), ...sameDiscs(dx, dy), ...sameDiscs(-dx, -dy)]).find((line) => line.length >= 4);
 }

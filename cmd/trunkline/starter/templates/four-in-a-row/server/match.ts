@@ -1,18 +1,27 @@
-import { Room, call, refuse } from "@trunkline/rooms";
+import { Room, call, refuse, seats } from "@trunkline/rooms";
 import { z } from "zod";
-import { type User, INVITE_MS, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
-import { Lobby } from "./lobby.ts";
+import { COMPUTER, THINK_MS, chooseColumn } from "./computer.ts";
+import { type User, INVITE_MS, MAX_NAME_LENGTH, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
 
-/** One game between two players. Anyone else who joins is a spectator. */
+/** One game between two players, who find it with `match()` or through its link. */
 export class Match extends Room {
   static optimistic = true; // players see a move before it is saved; remove this if your game reveals secrets or random draws
   version = VERSION;
+  seats = seats(2);
   state = newGame();
 
   view() {
-    const players = this.state.players.map((player) => ({ ...player, online: this.online.includes(player.user) }));
+    const players = this.state.players.map(({ user, name }) => ({ name, online: user === COMPUTER.user || this.online.includes(user) }));
     const timeLeft = (this.alarmAt ?? 0) - Date.now();
     return { ...this.state, players, seat: this.#seat(), timeLeft };
+  }
+
+  join() {
+    if (this.#seat() < 0) this.#addPlayer({ user: this.user, name: this.userName });
+  }
+
+  leave() {
+    if (this.state.players.length < 2) this.delete(); // the link still works, and opens a new room
   }
 
   /** Plays a move. `moves` is the number of moves so far, which makes it safe for a client to resend one. */
@@ -22,74 +31,55 @@ export class Match extends Room {
     if (this.#seat() !== turnOf(game) || moves !== game.moves) return refuse("not-your-turn");
     if (!hasSpace(game, column)) return refuse("no-space");
 
-    const result = play(game, column);
-    if (result) this.#end(result);
-    else this.#restartClock();
+    play(game, column);
+    this.#restartClock();
   });
 
-  // The lobby posts the first player to `create` and the second to `start`. Both restart the clock. A match exists only after `create`.
-  create(first: User, byInvitation = false) {
-    this.state.byInvitation = byInvitation;
-    this.state.players.push(first);
-    this.#restartClock();
-  }
+  playComputer = call(() => {
+    if (!this.seats.isOpen) return refuse("has-opponent");
+    this.#addPlayer({ ...COMPUTER });
+  });
 
-  start(second: User) {
-    if (this.state.result) return refuse("abandoned");
-
-    this.state.players.push(second);
-    this.#restartClock();
-  }
-
-  rename({ user, name }: User) {
-    const player = this.state.players.find((player) => player.user === user);
-    if (player) player.name = name;
-  }
-
-  cancel() { this.delete(); } // the only player moved to another match
-
-  join() { this.post(Lobby).setOnline(this.id, this.user, true); }
-
-  leave() {
-    this.post(Lobby).setOnline(this.id, this.user, false);
-
-    const awaitsOpponent = this.state.players.length === 1 && !this.state.result;
-    if (awaitsOpponent && this.#seat() === 0) this.#restartClock(); // the only player may just be reloading
-  }
+  /** Shows a new nickname immediately. `this.userName` changes only when the client reconnects. */
+  rename = call(z.string().trim().min(1).max(MAX_NAME_LENGTH), (name) => {
+    this.state.players[this.#seat()].name = name;
+  });
 
   alarm() {
-    const { players, result } = this.state;
-    if (result) {
-      this.delete(); // the players have had time to see the result
-    } else if (this.#isWaiting()) {
-      this.#restartClock();
-    } else if (players.length === 2) {
-      const winner = players[1 - turnOf(this.state)];
-      this.#end(`${winner.name} wins on time`);
-    } else {
-      this.#end("Abandoned");
+    const game = this.state;
+    if (game.result) return this.delete(); // the players have had time to see the result
+
+    if (this.#isComputersTurn()) {
+      play(game, chooseColumn(game));
+    } else if (!this.#isEveryoneOutdated()) {
+      game.result = "timeout";
+      game.winner = 1 - turnOf(game);
     }
+    this.#restartClock();
   }
 
-  /** Whether the clock must not run out: the only player is online and waiting for an opponent, or every connected client is outdated. */
-  #isWaiting() {
-    if (this.state.players.length === 1) return this.online.includes(this.state.players[0].user);
+  #addPlayer(player: User) {
+    this.state.players.push(player);
+    if (this.state.players.length < 2) return;
 
-    const outdated = this.sessions.filter(({ info }) => info.version && info.version !== String(VERSION));
-    return outdated.length > 0 && outdated.length === this.sessions.length;
+    this.seats.close(); // a player who reloads keeps the seat
+    this.#restartClock();
   }
 
-  #end(result: string) {
-    this.state.result = result;
-    this.alarmAt = Date.now() + RESULT_MS;
-    this.post(Lobby).unlist(this.id);
+  #restartClock() { this.alarmAt = Date.now() + this.#timeLimit(); }
+
+  #timeLimit() {
+    if (this.state.result) return RESULT_MS;
+    if (this.#isComputersTurn()) return THINK_MS;
+    return this.state.moves === 0 && this.id.startsWith("invite-") ? INVITE_MS : TURN_MS;
   }
 
-  #restartClock() {
-    const { byInvitation, moves } = this.state;
-    this.alarmAt = Date.now() + (byInvitation && moves === 0 ? INVITE_MS : TURN_MS);
+  #isComputersTurn() { return this.state.players[turnOf(this.state)].user === COMPUTER.user; }
+
+  /** Whether every connected client is waiting for a new build, so that nobody can move. */
+  #isEveryoneOutdated() {
+    return this.sessions.length > 0 && this.sessions.every(({ info }) => info.version && info.version !== String(VERSION));
   }
 
-  /** Returns the user's seat, or -1 for a spectator. */
   #seat() { return this.state.players.findIndex(({ user }) => user === this.user); }
 }

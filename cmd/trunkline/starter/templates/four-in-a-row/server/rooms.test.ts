@@ -6,72 +6,61 @@ import { rooms } from "./rooms.ts";
 // `npm run deploy` aborts if a test fails, so keep one that plays a whole match.
 test("two players meet, and play their match to its end through a crash", async (t) => {
   const game = await startGame(t, rooms);
-  const ann = game.as("ann");
-  const bob = game.as("bob");
-
-  const id = await ann.lobby().find();
-  assert.equal(await bob.lobby().find(), id);
-  await game.awaitPosts();
+  const ann = await game.as("ann").match.match();
+  const bob = await game.as("bob").match.match();
+  assert.equal(bob.id, ann.id);
 
   for (const moves of [0, 2, 4]) {
-    await ann.match(id).drop({ column: 0, moves });
-    await bob.match(id).drop({ column: 1, moves: moves + 1 });
+    await ann.drop({ column: 0, moves });
+    await bob.drop({ column: 1, moves: moves + 1 });
   }
 
   await game.crash();
-  await ann.match(id).drop({ column: 0, moves: 6 });
-  assert.equal(bob.match(id).state?.result, "ann wins");
+  await ann.drop({ column: 0, moves: 6 });
+  assert.equal(bob.state?.winner, 0);
 
-  await bob.match(id).close();
-  await game.fireAlarm("match", id);
-  await game.awaitPosts();
-  assert.deepEqual(ann.lobby().state?.matches, []);
+  await game.fireAlarm("match", ann.id);
+  assert.equal(bob.status, "closed");
 });
 
 test("only a friend with the link gets an invited seat", async (t) => {
   const game = await startGame(t, rooms);
-  const id = await game.as("ann").lobby().invite();
-
-  const stranger = game.as("eve").lobby();
-  assert.deepEqual((await stranger.joined).matches, []);
-  assert.notEqual(await stranger.find(), id);
-
-  await game.as("bob").lobby().sit(id);
+  await game.as("ann").match("invite-1").joined;
   await game.awaitPosts();
-  assert.equal((await game.as("bob").match(id).joined).seat, 1);
+
+  assert.notEqual((await game.as("eve").match.match()).id, "invite-1");
+  assert.equal((await game.as("bob").match("invite-1").joined).seat, 1);
 });
 
-test("a player keeps her seat under a new nickname", async (t) => {
+test("a player who is alone plays the computer, which blocks a line", async (t) => {
   const game = await startGame(t, rooms);
-  const ann = game.as("ann");
-  const id = await ann.lobby().find();
+  const ann = await game.as("ann").match.match();
+  await ann.playComputer();
 
-  await ann.lobby().rename("Annie");
-  await game.awaitPosts();
-  const { players, seat } = await ann.match(id).joined;
+  for (const moves of [0, 2, 4]) {
+    await ann.drop({ column: 0, moves });
+    while (ann.state?.moves === moves + 1) await new Promise<void>((resolve) => ann.subscribe(resolve));
+  }
+  assert.equal(ann.state?.lastCell, 3);
+});
+
+test("a player keeps her seat and her nickname through a reload", async (t) => {
+  const game = await startGame(t, rooms);
+  const ann = await game.as("ann").match.match();
+  await game.as("bob").match.match();
+  await ann.rename("Annie");
+  await ann.close();
+
+  await assert.rejects(game.as("eve").match(ann.id).joined, { code: "closed" });
+  const { players, seat } = await game.as("ann").match(ann.id).joined;
   assert.equal(players[seat].name, "Annie");
 });
 
-test("a player gets an opponent in the same region, and their match opens there", async (t) => {
+test("a player gets an opponent in the same region", async (t) => {
   const game = await startGame(t, rooms);
-  const far = await game.as("ann", { region: "fra" }).lobby().find();
-  const near = await game.as("bob", { region: "syd" }).lobby().find();
+  const far = await game.as("ann", { region: "fra" }).match.match();
+  const near = await game.as("bob", { region: "syd" }).match.match();
 
-  assert.notEqual(near, far);
-  assert.equal(await game.as("eve", { region: "syd" }).lobby().find(), near);
-  await game.awaitPosts();
-  assert.equal(game.posts.find(({ target }) => target === `match:${near}`)?.region, "syd");
-});
-
-test("players who find nobody in their own region play each other", async (t) => {
-  const game = await startGame(t, rooms);
-  const ann = game.as("ann", { region: "fra" });
-  const bob = game.as("bob", { region: "syd" });
-  const id = await ann.lobby().find();
-  await bob.lobby().find();
-
-  await game.fireAlarm("lobby");
-  await game.awaitPosts();
-  assert.equal(await bob.lobby().find(), id);
-  assert.equal((await bob.match(id).joined).seat, 1);
+  assert.notEqual(near.id, far.id);
+  assert.equal((await game.as("eve", { region: "syd" }).match.match()).id, near.id);
 });

@@ -1,4 +1,3 @@
-import { Lobby } from "./lobby.ts";
 import { Match } from "./match.ts";
 
-export const rooms = { lobby: Lobby, match: Match };
+export const rooms = { match: Match };

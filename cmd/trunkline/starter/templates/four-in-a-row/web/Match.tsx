@@ -1,18 +1,17 @@
 import { isRefusal } from "@trunkline/rooms/client";
 import { useRoom } from "@trunkline/rooms/react";
-import { type ReactNode, useEffect, useState } from "react";
-import { type Player, ROWS, cell, turnOf } from "../server/game.ts";
+import { useEffect, useState } from "react";
+import { ROWS, cell, turnOf } from "../server/game.ts";
 import { game, showFailure } from "./connection.ts";
+import { FindButton } from "./FindButton.tsx";
 import { InviteLink } from "./InviteLink.tsx";
 import { Notice } from "./Notice.tsx";
 
-export function Players({ players }: { players: readonly Player[] }) {
-  return players.map(({ user, name, online }, seat) => {
-    const isYou = user === game.user;
-    return <span key={user} className={`player seat${seat} ${online ? "" : "away"} ${isYou ? "you" : ""}`}>
-      {name}{isYou && " (you)"}{!online && " (away)"}
-    </span>;
-  });
+function Players({ players, ownSeat }: { players: readonly { name: string; online: boolean }[]; ownSeat: number }) {
+  return players.map(({ name, online }, seat) =>
+    <span key={seat} className={`player seat${seat} ${online ? "" : "away"} ${seat === ownSeat ? "you" : ""}`}>
+      {name}{seat === ownSeat && " (you)"}{!online && " (away)"}
+    </span>);
 }
 
 /** Counts down from the backend's `timeLeft`. An absolute deadline would not work, because the player's clock may be wrong. */
@@ -51,28 +50,14 @@ function onMoveFailed(error: unknown) {
   showFailure(error);
 }
 
-type MatchProps = { id: string; ownId?: string; maySit: boolean; playAgain: ReactNode };
-
-export function Match({ id, ownId, maySit, playAgain }: MatchProps) {
-  const { state, status, waiting, error, drop } = useRoom(game.match, id);
+export function Match({ id }: { id: string }) {
+  const { state, status, waiting, error, drop, playComputer } = useRoom(game.match, id);
   useEffect(() => {
     scrollTo(0, 0);
 
     // A reload may have lost the last move, so resend it. The match refuses duplicates.
     if (history.state?.move) drop(history.state.move).catch(onMoveFailed);
   }, [drop]);
-
-  // A link to a match is an invitation, so a visitor takes its free seat.
-  const { sit } = useRoom(game.lobby);
-  const wantsSeat = maySit && status === "connected" && state?.seat === -1 && state.players.length === 1 && !state.result;
-  useEffect(() => {
-    if (wantsSeat) sit(id).catch(showFailure);
-  }, [wantsSeat, id, sit]);
-
-  // The lobby may move a waiting player to a match in another region, and delete this one.
-  useEffect(() => {
-    if (isRefusal(error) && ownId && ownId !== id) location.replace(`#${ownId}`);
-  }, [error, ownId, id]);
 
   if (!state || status === "outdated") return <h2><Notice status={status} waiting={waiting} error={error} /></h2>;
 
@@ -82,27 +67,31 @@ export function Match({ id, ownId, maySit, playAgain }: MatchProps) {
     drop(move).catch(onMoveFailed);
   };
 
-  const { players, seat, result, timeLeft, byInvitation } = state;
+  const { players, seat, result, winner, timeLeft } = state;
   const turn = turnOf(state);
   const running = players.length === 2 && !result;
   const myTurn = running && turn === seat && status !== "closed";
 
   function title() {
     if (waiting || status === "reconnecting" || (error && !result)) return <Notice status={status} waiting={waiting} error={error} />;
-    if (!running) return result ?? "Waiting for an opponent";
+    if (winner !== undefined) return (winner === seat ? "You win" : `${players[winner].name} wins`) + (result === "timeout" ? " on time" : "");
+    if (!running) return result ? "A draw" : "Waiting for an opponent";
     return myTurn ? "Your turn" : `${players[turn].name}'s turn`;
   }
 
   function clockOrNextStep() {
+    if (result) return <FindButton label="Play again" />;
     if (running) return <Clock key={`${turn} ${timeLeft}`} seat={turn} timeLeft={timeLeft} />; // a new key restarts the clock
-    if (seat < 0) return null; // a spectator has nothing to do
-    return result ? playAgain : byInvitation && <InviteLink />;
+    return <>
+      <InviteLink />
+      <button className="action" onClick={() => playComputer().catch(showFailure)}>Play the computer</button>
+    </>;
   }
 
   return <>
     <header>
       <h2>{title()}</h2>
-      <Players players={players} />
+      <Players players={players} ownSeat={seat} />
       {clockOrNextStep()}
     </header>
     <Board state={state} enabled={myTurn} onDrop={dropInto} />

@@ -4,8 +4,10 @@ import { MAX_NAME_LENGTH } from "../server/game.ts";
 import { game, saveNickname, showFailure } from "./connection.ts";
 
 /** Lets the player change their generated guest name. */
-export function Nickname({ name }: { name: string }) {
-  const { rename } = useRoom(game.lobby);
+export function Nickname({ id }: { id: string }) {
+  const { state, status, rename } = useRoom(game.match, id);
+  if (!state || status === "closed") return null;
+  const { name } = state.players[state.seat];
 
   function submit(event: SyntheticEvent<HTMLFormElement>) {
     event.preventDefault();
@@ -14,7 +16,7 @@ export function Nickname({ name }: { name: string }) {
   }
 
   return <form className="field" onSubmit={submit}>
-    <input name="nickname" aria-label="Your nickname" defaultValue={name} required pattern=".*\S.*" maxLength={MAX_NAME_LENGTH} />
+    <input key={name} name="nickname" aria-label="Your nickname" defaultValue={name} required pattern=".*\S.*" maxLength={MAX_NAME_LENGTH} />
     <button>Rename</button>
   </form>;
 }

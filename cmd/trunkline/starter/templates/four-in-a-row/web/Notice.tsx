@@ -13,7 +13,7 @@ async function reloadIfDeployed() {
 }
 
 /** Shows a status, such as "Connecting…" or an error, in place of a room. An outdated client polls for a new build and reloads. */
-export function Notice({ status, waiting, error }: Omit<Snapshot<unknown>, "state">) {
+export function Notice({ status, waiting, error }: Partial<Snapshot<unknown>>) {
   useEffect(() => {
     if (status !== "outdated") return;
     const timer = setInterval(reloadIfDeployed, 2000);
@@ -21,6 +21,6 @@ export function Notice({ status, waiting, error }: Omit<Snapshot<unknown>, "stat
   }, [status]);
 
   if (status === "outdated") return "Updating the game…";
-  if (isRefusal(error)) return "This match is over, or the link is wrong";
+  if (isRefusal(error)) return error.code === "deleted" ? "This match is over" : "This match already has two players";
   return error?.message ?? explainWait(waiting) ?? (status === "connecting" ? "Connecting…" : "Waiting for the server…");
 }

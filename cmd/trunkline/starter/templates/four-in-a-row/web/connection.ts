@@ -1,6 +1,6 @@
 import { login } from "@trunkline/client";
 import { auto } from "@trunkline/client/auto";
-import { CallError, connect, isRefusal } from "@trunkline/rooms/client";
+import { CallError, connect, isRefusal } from "@trunkline/rooms/play";
 import { VERSION } from "../server/game.ts";
 import type { rooms } from "../server/rooms.ts";
 import { settings } from "./settings.ts";
