@@ -6,10 +6,12 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
 
-/** `root` has the layout of the repository, and `lobby` is a module that exports its starter's rooms. @typedef {{ root: string, lobby: string }} Source */
+/** `root` has the layout of the repository, and `lobby` is a module that exports the rooms of a starter with a lobby. @typedef {{ root: string, lobby: string }} Source */
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const STARTER = "cmd/trunkline/starter/templates/four-in-a-row/server";
+/** The working tree's starter has no lobby, so it runs the one from this commit. */
+const LOBBY_COMMIT = "f79c9cb4";
 
 export const RELEASES = [{ name: "this tree", commit: "" }, { name: "0.7.0", commit: "414f93e5" }, { name: "0.6.0", commit: "2b01da55" }];
 
@@ -19,9 +21,10 @@ export const urlOf = (root, file) => pathToFileURL(join(root, "sdk/js", file)).h
 /** Extracts a commit, or uses the working tree for "". @param {string} commit @param {string} directory is created @returns {Promise<Source>} */
 export async function prepare(commit, directory) {
   mkdirSync(directory);
-  const root = commit ? extract(commit, directory) : ROOT, lobby = join(directory, "starter.mjs");
+  extract(commit || LOBBY_COMMIT, directory);
+  const root = commit ? directory : ROOT, lobby = join(directory, "starter.mjs");
   await build({
-    entryPoints: [join(root, STARTER, "rooms.ts")], outfile: lobby, bundle: true, platform: "node", format: "esm", target: "node20",
+    entryPoints: [join(directory, STARTER, "rooms.ts")], outfile: lobby, bundle: true, platform: "node", format: "esm", target: "node20",
     nodePaths: [join(ROOT, "sdk/js/node_modules")],
     plugins: [{
       name: "sdk",
@@ -44,5 +47,4 @@ function extract(commit, root) {
   mkdirSync(join(modules, "@trunkline"), { recursive: true });
   symlinkSync(join(root, "sdk/js/backend"), join(modules, "@trunkline/backend"));
   symlinkSync(join(ROOT, "sdk/js/node_modules/immer"), join(modules, "immer"));
-  return root;
 }

@@ -57,7 +57,7 @@ const callAndCommit = (workload) => async (sdk) => {
   return timed(() => change().then(() => room.commit()));
 };
 
-/** Fills the release's own lobby, in which one player after another then goes offline or comes back. @type {Row["prepare"]} */
+/** Fills the release's lobby, in which one player after another then goes offline or comes back. @type {Row["prepare"]} */
 async function lobby(sdk) {
   const room = await sdk.openLobby();
   /** @type {{ match: unknown, user: string, online: boolean }[]} */
