@@ -36,6 +36,7 @@ func checkCompose(t *testing.T, dir string) {
 	ann.Drop(0, 0)
 	bob.Drop(1, 1)
 	ann.WaitDiscs(2)
+	ann.WaitUntil(`[...sockets][0].readyState === WebSocket.CLOSED && sockets.delete([...sockets][0])`) // the first one reached the matchmaker
 
 	stopInOrder(t, backend)
 	ann.Drop(2, 0)

@@ -16,7 +16,9 @@ func TestDeployStopsBrokenReleases(t *testing.T) {
 	w.publishRecords("  " + serverName + ". A " + w.address("fra"))
 	game.list("", "fra")
 	game.succeeds("deploy", "Running the tests")
-	match := startMatch(t, w.startBrowser(), gameURL)
+	browser := w.startBrowser()
+	match := startMatch(t, browser, gameURL)
+	openPlayer(t, browser, gameURL+"#invite-1").WaitText("h2", "Waiting for an opponent") // a dry run tests join only where a seat is free
 	match.move()
 
 	const testsFail, rolloutFails = "the tests failed", "the game stays as it was"

@@ -246,15 +246,19 @@ type match struct {
 	discs   int
 }
 
+func openPlayer(t *testing.T, browser *harness.Browser, url string) harness.StarterWindow {
+	tab := browser.OpenPrivateWindow(t, url)
+	tab.AllowFailedRequests, tab.AllowHints, tab.ExpectedWarning = true, true, "Room "
+	return harness.StarterWindow{Tab: tab}
+}
+
 // startMatch expects that nobody is waiting for an opponent.
 func startMatch(t *testing.T, browser *harness.Browser, url string) *match {
 	m := &match{}
 	for i, next := range []string{"Waiting for an opponent", ""} {
-		tab := browser.OpenPrivateWindow(t, url)
-		tab.AllowFailedRequests, tab.AllowHints, tab.ExpectedWarning = true, true, "Room "
-		m.players[i] = harness.StarterWindow{Tab: tab}
-		tab.Click("nav button", "Find me a match")
-		tab.WaitText("h2", next)
+		m.players[i] = openPlayer(t, browser, url)
+		m.players[i].Click("nav button", "Find me a match")
+		m.players[i].WaitText("h2", next)
 	}
 	m.id = m.players[0].WaitUntil(`location.hash.slice(1)`)
 	m.move()
