@@ -18,6 +18,7 @@ export class World {
   warnings = [];
   sessions = [];
   hurriedCommits = 0;
+  commitTime = 0;
   #queue = Promise.resolve();
   #Class;
   #timer;
@@ -62,10 +63,16 @@ export class World {
     this.handlers = handlersOf({ test: this.#Class }, { log }).kinds.test;
     this.room = {
       name: "test", saved, alarm: null, sessions: this.sessions, signal: new AbortController().signal, checkPosts() {}, storeWhen() {}, skipCommitWhen() {},
-      track: (_, action) => action(), do: (action) => this.#run(action), committed: async () => ++this.hurriedCommits > 0,
+      track: (_, action) => action(), do: (action) => this.#run(action), committed: () => this.#commit(),
       every: (ms, action) => this.#timer = setInterval(() => this.#run(() => action(ms)), ms),
     };
     this.handlers.load(this.room);
+  }
+
+  async #commit() {
+    this.hurriedCommits++;
+    if (this.commitTime) await new Promise((resolve) => setTimeout(resolve, this.commitTime));
+    return true;
   }
 
   #run(action, onError = (error) => this.errors.push(error)) {
@@ -87,9 +94,10 @@ export class World {
     };
     const refuse = (error) => error.code ? void (listener.end(error.code, error.message), end()) : this.errors.push(error);
 
+    session.close = (code, reason) => this.#transmit("", undefined, () => refuse({ code, message: reason }));
     session.send = (data, how) => {
       session.sent.push({ size: Buffer.byteLength(data), isReliable: !how?.unreliable });
-      this.#transmit(data, how, (bytes) => session.isDeaf || listener.receive(bytes));
+      this.#transmit(data, how, (bytes) => session.isDeaf || setTimeout(() => listener.receive(bytes), session.lag ?? 0));
     };
     session.client = {
       transport, status: "connecting", buffered: 0, close: end,

@@ -1,9 +1,12 @@
+import { Refusal } from "../shared/errors.js";
 import { KEY, matchmakerOf } from "../shared/matching.js";
 import { withAnyName } from "./game.js";
 
 /** The refusals of a room that the matchmaker has offered by mistake. */
 const TAKEN = ["full", "closed", "deleted"];
 const MAX_ATTEMPTS = 20;
+/** How many rooms may refuse a player for the game's own reasons, such as a ban from one room, before the search fails. */
+const MAX_REFUSALS = 3;
 
 /**
  * Adds `match` to each kind of a game.
@@ -27,14 +30,15 @@ async function search(matchmaker, join) {
   /** @type {string[]} */
   const refused = [];
   try {
-    for (let id = await matchmaker.joined; ; id = await matchmaker.find(refused)) {
+    for (let id = await matchmaker.joined, refusals = 0; ; id = await matchmaker.find(refused)) {
       const room = join(id);
       try {
         await room.joined;
         return room;
       } catch (error) {
         void room.close();
-        if (!TAKEN.includes(/** @type {{ code: string }} */ (error).code) || refused.push(id) >= MAX_ATTEMPTS) throw error;
+        if (!(error instanceof Refusal) || refused.push(id) >= MAX_ATTEMPTS) throw error;
+        if (!TAKEN.includes(error.code) && ++refusals >= MAX_REFUSALS) throw error;
       }
     }
   } finally {

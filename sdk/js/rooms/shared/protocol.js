@@ -36,6 +36,7 @@ import { checkJSON } from "./json.js";
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
  * @property {import("./realtime/protocol.js").StreamStart} [realtime] comes with the view that starts a stream of frames
+ * @property {true} [replaced] in a real-time room: another session has synced for the same page, and gets all later events
  * @property {EventMessage[]} [events]
  * @property {Reply[]} [replies]
  */

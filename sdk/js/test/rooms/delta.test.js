@@ -48,13 +48,13 @@ test("every frame that a client decodes is the room's view, whatever the network
   for (let seed = 0; seed < SEEDS; seed++) {
     const { random, pick, mutate } = mutator(seed), loss = pick([0, 0.1, 0.6]), views = [], network = [];
     const settings = { tickEvery: 50, decimals: DECIMALS, codec };
-    const simulation = { tick: 0, settings, inputs: { queueOf: () => ({ applied: 0, received: 0 }) }, deltaOf: (base, view) => encode(codec, base, view) };
+    const simulation = { tick: 0, settings, deltaOf: (base, view) => encode(codec, base, view) };
     const transmit = (deliver, isReliable) => {
       for (let copies = isReliable ? 1 : random() < loss ? 0 : pick([1, 1, 2]); copies--;) network.push({ at: simulation.tick + pick([0, 1, 2, 9]), deliver });
     };
 
     let view = { a: mutate({}), b: [] };
-    const stream = new FrameStream(simulation, 1, "page"), start = JSON.parse(`{${stream.describe({}, view)}}`), client = new FrameDecoder(start.realtime, start.view);
+    const stream = new FrameStream(simulation, 1, { applied: 0, received: 0 }), start = JSON.parse(`{${stream.describe(view)}}`), client = new FrameDecoder(start.realtime, start.view);
     stream.start(view);
     const session = {
       send(data, how) {

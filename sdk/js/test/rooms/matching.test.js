@@ -8,7 +8,7 @@ import { start } from "../typed.js";
 class Table extends Room {
   seats = seats(3);
   state = { mode: this.seats.key };
-  join() { if (this.user === "banned") return refuse("banned"); }
+  join() { if (this.user === "banned" || this.user === `not ${this.id}`) return refuse("banned"); }
   view() { return { online: this.online, mode: this.state.mode, isOpen: this.seats.isOpen }; }
   lock = call(() => this.seats.close());
   unlock = call(() => this.seats.open());
@@ -32,6 +32,11 @@ test("match picks the fullest open room of the player's region and key", async (
   assert.deepEqual([(await match("h", "", "syd")).id, game.posts], [far.id, []]);
   await assert.rejects(match("i", "no spaces"), /invalid key/);
   await assert.rejects(match("banned"), { code: "banned" });
+});
+
+test("a player whom one room refuses gets another", async (t) => {
+  const { match } = await open(t), { id } = await match("a");
+  assert.deepEqual((await match(`not ${id}`)).state.online, [`not ${id}`]);
 });
 
 test("friends join by ID up to the limit, and a room with its own name stays private", async (t) => {

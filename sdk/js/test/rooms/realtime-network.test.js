@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
 import { networkOf, smooth } from "../../rooms/page/play.js";
-import { RealtimeRoom, call, input } from "../../rooms/server/rooms.js";
+import { RealtimeRoom, call, event, input, kick, refuse } from "../../rooms/server/rooms.js";
 import { Writer } from "../../rooms/shared/realtime/bytes.js";
 import { DeltaCodec } from "../../rooms/shared/realtime/delta.js";
 import { writePacketHeader } from "../../rooms/shared/realtime/protocol.js";
@@ -225,4 +225,74 @@ test("a tick that overruns its interval is logged with its duration, once in a w
   assert.deepEqual(world.warnings, []);
   await until(() => world.state.ticks === 30);
   assert.deepEqual(world.warnings, ['trunkline: test.tick in room "test" took 80 ms with its inputs and views, which exceeds its interval of 50 ms']);
+});
+
+test("no event is lost or repeated in an upgrade from a slower WebSocket", async (t) => {
+  class Noisy extends Field {
+    ticked = event();
+    tick() { this.ticked.send(++this.state.ticks); }
+  }
+  const world = new World(t, Noisy, { delay: 60 }), ann = await world.join("ann", ["websocket", "webtransport"]), ticks = [];
+  world.sessions[0].lag = 200;
+  ann.on("ticked", (tick) => ticks.push(tick));
+  await pass(2000);
+  ticks.sort((a, b) => a - b);
+  assert.deepEqual([networkOf(ann).transport, world.sessions.length, ticks.length > 35, new Set(stepsOf(ticks))], ["webtransport", 1, true, new Set([1])]);
+});
+
+test("an upgrade does not undo a kick", async (t) => {
+  for (const tick of [3, 4, 5, 6, 7, 8, 9]) {
+    class Strict extends Field {
+      tick() { if (++this.state.ticks === tick) kick("ann", "banned"); }
+    }
+    const world = new World(t, Strict, { delay: 30 }), joining = world.join("ann", ["websocket", "webtransport"]);
+    await until(() => world.state.ticks === 2);
+    world.commitTime = 250;
+    const ann = await joining;
+    await pass(2000);
+    assert.deepEqual([ann.error?.code, world.room.data.host.record.online], ["banned", []], `tick ${tick}`);
+  }
+});
+
+test("an input runs once, however many tabs its user has", async (t) => {
+  const world = new World(t, Field), tabs = [];
+  for (let i = 0; i < 7; i++) tabs.push(await world.join("ann"));
+  for (const [i, tab] of tabs.entries()) tab.say(i + 1);
+  await pass(3000);
+  assert.deepEqual(world.state.said.toSorted(), upTo(7));
+});
+
+test("every player gets the final view of a deleted room", async (t) => {
+  class Final extends Field {
+    win = call(() => (this.state.winner = this.user, this.delete()));
+  }
+  const world = new World(t, Final, { loss: 1 }), [ann, bob] = [await world.join("ann"), await world.join("bob")];
+  world.room.setAlarm = world.room.delete = () => {};
+  void ann.win();
+  await until(() => bob.status === "closed");
+  assert.equal(bob.state.winner, "ann");
+});
+
+test("a refused input makes no other input run more than twice", async (t) => {
+  const runs = [];
+  class Picky extends Field {
+    try = input(() => (runs.push(this.user), this.user === "user5" ? refuse("no") : void this.state.said.push(this.user)));
+  }
+  const world = new World(t, Picky), rooms = [];
+  for (const i of upTo(8)) rooms.push(await world.join(`user${i}`));
+  for (const room of rooms) room.try();
+  await pass(200);
+  assert.deepEqual([runs.map((user) => user.at(-1)).join(""), world.state.said.length], ["123451234678", 7]);
+});
+
+test("a view cannot be changed, and an input without a value is held only while it is true", async (t) => {
+  class Jumpy extends Field {
+    jump = input(() => void this.state.said.push(this.state.ticks));
+  }
+  const world = new World(t, Jumpy), ann = await world.join("ann"), frame = smoothed(ann, "ann");
+  await render(frame, 500, () => ({ jump: false }));
+  assert.deepEqual(world.state.said, []);
+  await render(frame, 500, () => ({ jump: true }));
+  assert.ok(ann.state.said.length > 5);
+  assert.throws(() => ann.state.said.reverse(), TypeError);
 });

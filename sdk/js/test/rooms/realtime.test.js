@@ -105,6 +105,28 @@ test("an input that is invalid, throws or refuses is dropped alone", async (t) =
   assert.equal(warnings.filter((line) => /arena\.walk: dropped an invalid value: input: /.test(line)).length, 1);
 });
 
+test("a tick's write to a built-in object is undone, and fails that tick", async (t) => {
+  const { game, tick } = await open(t, { allowFailures: true }), builtins = describeBuiltins();
+  actions.tick = ({ state }) => void state.players.constructor.fromEntries--;
+  await tick();
+  assert.deepEqual([describeBuiltins(), game.failures.map(({ source }) => source.function)], [builtins, ["arena.tick"]]);
+});
+
+test("a room that is blocked in an ask answers with its ticks so far", async (t) => {
+  class Bank extends Room {
+    check() { return this.ask(Asking, "1").ticks(); }
+  }
+  class Asking extends Arena {
+    ticks() { return this.state.ticks; }
+    verify = call(() => this.ask(Bank).check());
+  }
+  actions = {};
+  const game = await start(t, { arena: Asking, bank: Bank }), ann = game.as("ann").arena("1");
+  await ann.joined;
+  await game.tick("arena", "1", 3);
+  assert.equal(await ann.verify(), 3);
+});
+
 test("a constant is copied, in the initial state and when a tick adds it", async (t) => {
   const { game, ann, tick, warnings } = await open(t), ITEM = { uses: [] };
   actions.tick = ({ state }) => {

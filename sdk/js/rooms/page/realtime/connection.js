@@ -1,6 +1,7 @@
 import { FRAME, MAX_UNRELIABLE } from "../../shared/realtime/protocol.js";
 import { linksOfHandles } from "../game.js";
 import { FrameDecoder } from "./frames.js";
+import { InputClock } from "./input-clock.js";
 import { InputSender, checkInputs } from "./input-sender.js";
 import { UpgradableSession } from "./upgrade.js";
 /** @import { Down } from "../../shared/protocol.js" */
@@ -9,13 +10,6 @@ import { UpgradableSession } from "./upgrade.js";
 /** @import { OpenSession } from "./upgrade.js" */
 
 /** A view, and the room's tick at which it was current. @typedef {{ view: unknown, tick: number }} TimedView */
-
-/** After a longer break, as in a hidden tab, the missed inputs are skipped. */
-const MAX_CATCH_UP_TICKS = 4;
-/** How much longer a tick lasts for a client whose inputs pile up in the room. */
-const SLOWDOWN = 1.25;
-/** A render loop that has not run for this long no longer sends the inputs. */
-const IDLE_LOOP_MS = 200;
 
 /** @type {WeakMap<Link, RealtimeConnection>} */
 const connections = new WeakMap();
@@ -27,21 +21,13 @@ export class RealtimeConnection {
   inputs = new InputSender();
   /** @type {Set<(timed: TimedView) => void>} */
   onView = new Set();
-  /** When the next tick's inputs are due, on the clock of `performance.now`. */
-  dueAt = -Infinity;
-  /** The time from the last tick's inputs to the next. */
-  interval = 1;
+  clock = new InputClock(this.inputs, () => this.#sendPacket());
   tick = 0;
   #link;
   #session;
   #options;
   /** @type {FrameDecoder | undefined} */
   #frames;
-  /** The inputs that were sent one by one, until the next tick. @type {Record<string, unknown> | undefined} */
-  #staged;
-  #loopRanAt = -Infinity;
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #timer;
   #tickOfLastPacket = 0;
 
   /** @param {Link} link @param {OpenSession} open @param {{ mayUpgrade?: boolean, isStepped?: boolean }} options `isStepped` makes each input a tick of its own, for tests */
@@ -54,7 +40,10 @@ export class RealtimeConnection {
       receive: (data) => typeof data !== "string" && data[0] === FRAME ? this.#receiveFrame(data) : this.#receiveJSON(data),
       sync: () => link.sync(),
       noteConnection: (...details) => link.noteConnection(...details),
-      end: (code, reason) => link.end(code, reason),
+      end: (code, reason) => {
+        this.clock.stop();
+        link.end(code, reason);
+      },
     });
     connections.set(link, this);
   }
@@ -89,7 +78,7 @@ export class RealtimeConnection {
   }
 
   close() {
-    clearTimeout(this.#timer);
+    this.clock.stop();
     return this.#session.close();
   }
 
@@ -98,61 +87,32 @@ export class RealtimeConnection {
     return Boolean(this.settings?.inputs.includes(name));
   }
 
-  /** Sends an input with the next tick. A later value replaces it until then. @param {string} name @param {unknown} value */
+  /** @param {string} name @param {unknown} value */
   input(name, value) {
-    if (!this.isInput(name)) return false;
-    if (this.#link.isClosing) return true;
-    this.#staged = checkInputs({ ...this.#staged, [name]: value ?? null });
-    if (this.#options.isStepped) this.#sendStepped();
-    else this.#sendStaged();
+    if (!this.settings || !this.isInput(name)) return false;
+    if (!this.#maySend) return true;
+    if (this.#options.isStepped) this.#sendStepped({ [name]: value ?? null });
+    else this.clock.stage(this.settings, name, value ?? null);
     return true;
   }
 
-  /** Adds the inputs of each tick that is due. A render loop calls it. @param {number} now @param {Record<string, unknown>} [held] */
+  /** Sends the inputs of each tick that is due. A render loop calls it. @param {number} now @param {Record<string, unknown>} [held] */
   advance(now, held) {
-    this.#loopRanAt = performance.now();
-    this.#addDue(now, held);
-  }
-
-  /** @param {number} now @param {Record<string, unknown>} [held] */
-  #addDue(now, held) {
-    if (!this.settings) return;
-    const { tickEvery, inputsPerPacket } = this.settings, { inputs } = this;
+    if (!this.settings || !this.#maySend) return;
     const unknown = Object.keys(held ?? {}).find((name) => !this.isInput(name));
-    if (unknown !== undefined && this.#link.snapshot.status !== "outdated") throw new TypeError(`the room has no input ${JSON.stringify(unknown)}`);
-
-    const isHeld = Object.values(held ?? {}).some((value) => value !== undefined), hasStaged = Boolean(this.#staged);
-    if (now - this.dueAt > MAX_CATCH_UP_TICKS * tickEvery) this.dueAt = now;
-    for (; this.dueAt <= now; this.dueAt += this.interval) {
-      this.interval = inputs.backlog > inputsPerPacket + 2 ? SLOWDOWN * tickEvery : tickEvery;
-      if (!isHeld && !this.#staged || inputs.isFull || !this.#maySend) continue;
-      inputs.add(checkInputs({ ...held, ...this.#staged }));
-      this.#staged = undefined;
-    }
-    if (inputs.unsent >= inputsPerPacket || inputs.unsent && (hasStaged && !this.#staged || !isHeld)) this.#sendPacket();
+    if (unknown !== undefined) throw new TypeError(`the room has no input ${JSON.stringify(unknown)}`);
+    const { valueless } = this.settings;
+    this.clock.runLoop(this.settings, now, Object.fromEntries(Object.entries(held ?? {}).filter(([name, value]) => value || !valueless.includes(name))));
   }
 
   get #maySend() {
-    const { status } = this.#link.snapshot;
-    return !this.#link.isClosing && status !== "outdated";
+    return !this.#link.isClosing && this.#link.snapshot.status !== "outdated";
   }
 
-  /** Without a render loop, a timer paces the inputs. */
-  #sendStaged() {
-    const now = performance.now(), tickEvery = this.settings?.tickEvery ?? 0;
-    clearTimeout(this.#timer);
-    if (now - this.#loopRanAt > IDLE_LOOP_MS) {
-      this.dueAt = Math.max(this.dueAt, now - tickEvery / 2);
-      this.#addDue(now);
-    }
-    if (this.#staged && this.#maySend) this.#timer = setTimeout(() => this.#sendStaged(), Math.max(this.dueAt - now, 4));
-  }
-
-  #sendStepped() {
-    const values = this.#staged ?? {};
-    this.#staged = undefined;
+  /** @param {Record<string, unknown>} values */
+  #sendStepped(values) {
     if (this.inputs.isFull) throw new RangeError("a second of inputs is waiting; call game.tick to apply them");
-    this.inputs.add(values);
+    this.inputs.add(checkInputs(values));
     this.#sendPacket();
   }
 
@@ -166,10 +126,7 @@ export class RealtimeConnection {
   #receiveJSON(text) {
     /** @type {Down} */
     const message = JSON.parse(`${text}`), { sync, realtime, view } = message;
-    if (sync) {
-      this.#session.retire();
-      this.#frames = undefined;
-    }
+    if (sync) this.#frames = undefined;
     if (realtime) {
       this.settings = realtime;
       this.#frames = new FrameDecoder(realtime, view);

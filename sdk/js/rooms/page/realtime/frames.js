@@ -3,6 +3,12 @@ import { DeltaCodec } from "../../shared/realtime/delta.js";
 import { MAX_HISTORY, readFrameHeader } from "../../shared/realtime/protocol.js";
 /** @import { StreamStart } from "../../shared/realtime/protocol.js" */
 
+/** A change to a view, such as sorting a list, would corrupt all later ones. @param {unknown} value */
+function freeze(value) {
+  if (!Object.isFrozen(value)) Object.values(Object.freeze(/** @type {object} */ (value))).forEach(freeze);
+  return value;
+}
+
 /** Decodes one stream of frames. It keeps the views that the room may still use as the base of a delta. */
 export class FrameDecoder {
   newest = 0;
@@ -14,14 +20,14 @@ export class FrameDecoder {
   constructor({ stream, decimals }, view) {
     this.stream = stream;
     this.#codec = new DeltaCodec(decimals);
-    this.#views.set(0, view);
+    this.#views.set(0, freeze(view));
   }
 
   /** Returns undefined for a frame that is late or of another stream, and throws for a malformed one. @param {Uint8Array} bytes */
   decode(bytes) {
     const reader = new Reader(bytes), header = readFrameHeader(reader), { number, base } = header, views = this.#views;
     if (header.stream !== this.stream || number <= this.newest || !views.has(base)) return undefined;
-    const view = this.#codec.decode(reader, views.get(base));
+    const view = freeze(this.#codec.decode(reader, views.get(base)));
     if (!reader.isAtEnd) throw malformed();
 
     this.newest = number;

@@ -42,17 +42,17 @@ export function smooth(room, options = {}) {
   if (room.state !== undefined) add({ view: room.state, tick: connection.tick });
 
   return (now, inputs) => {
-    const { settings, dueAt } = connection;
+    const { settings, clock } = connection, { dueAt } = clock;
     if (!settings || newest === undefined) return room.state;
     if (!Number.isFinite(now)) throw new TypeError("pass the frame's time first, as in requestAnimationFrame((now) => draw(frame(now)))");
     connection.advance(now, inputs);
     const { view, from } = playback.advance(now, settings.tickEvery, delayOf(settings.tickEvery));
     if (!own || !predict) return /** @type {any} */ (view);
 
-    const { pending } = connection.inputs, remaining = Math.min(Math.max((connection.dueAt - now) / connection.interval, 0), 1);
+    const { pending } = connection.inputs, remaining = Math.min(Math.max((clock.dueAt - now) / clock.interval, 0), 1);
     if (!isReconciled) prediction.reconcile(own(/** @type {any} */ (newest)), pending);
     isReconciled = true;
-    const predicted = prediction.advance(now, pending, remaining, connection.dueAt !== dueAt), shown = own(/** @type {any} */ (from));
+    const predicted = prediction.advance(now, pending, remaining, clock.dueAt !== dueAt), shown = own(/** @type {any} */ (from));
     const path = predicted && isObject(shown) ? pathTo(shown, from) : undefined;
     return path ? replace(view, path, predicted) : view;
   };

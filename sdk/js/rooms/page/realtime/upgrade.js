@@ -1,19 +1,32 @@
+import { REFUSED } from "../../shared/protocol.js";
+import { FRAME } from "../../shared/realtime/protocol.js";
+/** @import { Down } from "../../shared/protocol.js" */
 /** @import { Connection, Listener } from "../link.js" */
 
 /** A session in a room. @typedef {Connection & { transport?: string, rtt?: number }} Session */
 /** @typedef {(listener: Listener, options?: { unreliable: boolean }) => Session} OpenSession */
 
 const RETRY_MS = 100;
+/** How long a replaced session may take to deliver its last events. */
+const DRAIN_MS = 5000;
+
+/** @param {string | Uint8Array} data @returns {Down} */
+const parse = (data) => typeof data !== "string" && data[0] === FRAME ? {} : JSON.parse(`${data}`);
 
 /**
  * Holds a room's current session, and replaces its WebSocket with WebTransport once that works. Starting with WebTransport would delay
- * every join, and by 5 s on a network that blocks UDP.
+ * every join, and by 5 s on a network that blocks UDP. The room sends each event to the old session until it answers the new one's sync.
  */
 export class UpgradableSession {
   /** @type {Session} */
   current;
   /** @type {Session | undefined} */
   #candidate;
+  /** @type {Session | undefined} */
+  #replaced;
+  #awaitsAnswer = false;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #drainTimer;
   #hasTried = false;
   #open;
   #listener;
@@ -22,22 +35,22 @@ export class UpgradableSession {
   constructor(open, listener) {
     this.#open = open;
     this.#listener = listener;
-    this.current = this.#start(() => {});
+    this.current = this.#start();
   }
 
   upgrade() {
     if (this.#hasTried) return;
     this.#hasTried = true;
-    this.#candidate = this.#start(() => this.#switch(), { unreliable: true });
+    this.#candidate = this.#start({ unreliable: true });
   }
 
   close() {
-    this.#dropCandidate();
+    this.#closeOthers();
     return this.current.close();
   }
 
-  /** @param {() => void} onConnect runs while the session is a candidate @param {{ unreliable: boolean }} [options] */
-  #start(onConnect, options) {
+  /** @param {{ unreliable: boolean }} [options] */
+  #start(options) {
     const listener = this.#listener;
     /** @type {Session | undefined} */
     let session; // it may report while it is being opened
@@ -45,13 +58,15 @@ export class UpgradableSession {
     session = this.#open({
       get snapshot() { return listener.snapshot; },
       get isClosing() { return listener.isClosing; },
-      receive: (...message) => void (isCurrent() && listener.receive(...message)),
+      receive: (data) => isCurrent() ? this.#receive(data) : void (session === this.#replaced && this.#drain(parse(data))),
       sync: () => void (isCurrent() && listener.sync()),
-      noteConnection: (isConnected, ...details) => isCurrent() ? listener.noteConnection(isConnected, ...details) : void (isConnected && onConnect()),
-      end: (...why) => {
-        if (!isCurrent()) return;
-        this.#dropCandidate();
-        listener.end(...why);
+      noteConnection: (...details) => isCurrent() ? listener.noteConnection(...details) : this.#switch(),
+      end: (code, reason) => {
+        const isRefused = session === this.#replaced && code === REFUSED; // a kick must not be lost
+        if (!isCurrent() && !isRefused) return;
+        this.#closeOthers();
+        listener.end(code, reason);
+        if (isRefused) void this.current.close();
       },
     }, options);
     return session;
@@ -61,21 +76,36 @@ export class UpgradableSession {
   #switch() {
     const candidate = this.#candidate, old = this.current;
     if (candidate?.status !== "connected") return;
-    if (candidate.transport !== "webtransport" || this.#listener.isClosing) return this.#dropCandidate();
+    if (candidate.transport !== "webtransport" || this.#listener.isClosing) return this.#closeOthers();
     if (old.buffered || old.status !== "connected") return void setTimeout(() => this.#switch(), RETRY_MS);
 
     this.current = candidate;
     this.#candidate = undefined;
+    this.#replaced = old;
+    this.#awaitsAnswer = true;
     this.#listener.sync();
-    this.retire = () => void old.close();
   }
 
-  /** Closes the replaced session. Call it once the room has answered on the new one, so that the user never counts as offline. */
-  retire = () => {};
+  /** @param {string | Uint8Array} data */
+  #receive(data) {
+    if (this.#awaitsAnswer) {
+      if (!parse(data).sync) return;
+      this.#awaitsAnswer = false;
+      if (this.#replaced) this.#drainTimer = setTimeout(() => this.#closeOthers(), DRAIN_MS);
+    }
+    this.#listener.receive(data);
+  }
 
-  #dropCandidate() {
-    void this.#candidate?.close();
-    this.#candidate = undefined;
-    this.retire();
+  /** @param {Down} message of the replaced session */
+  #drain({ events, replaced }) {
+    if (events) this.#listener.receive(JSON.stringify({ events }));
+    if (replaced) this.#closeOthers();
+  }
+
+  #closeOthers() {
+    const others = [this.#candidate, this.#replaced];
+    this.#candidate = this.#replaced = undefined;
+    clearTimeout(this.#drainTimer);
+    for (const session of others) void session?.close();
   }
 }

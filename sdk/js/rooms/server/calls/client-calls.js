@@ -67,8 +67,8 @@ async function handleMessage(host, session, { page, n, settled, acked, call, inp
   if (n === undefined) return acked === true && settled === lastNumbers.get(session) ? session.markAcknowledged() : undefined;
   lastNumbers.set(session, n);
   if (call === undefined) {
-    const stream = frames ? host.simulation?.subscribe(session, n, page) : undefined;
-    return host.publish({ session, sync: n, stream, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
+    const realtime = frames ? host.simulation?.subscribe(session, n, page) : undefined;
+    return host.publish({ session, sync: n, ...realtime, replies: [...replies.of(user, page), ...unsavedReplies.get(session)?.of(user, page) ?? []] });
   }
 
   if (frames && host.instance.inputs.has(call)) return replyUnsaved(host, session, page, { n }, undefined); // it came before the first view

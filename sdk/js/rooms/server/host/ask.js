@@ -50,7 +50,7 @@ async function answerWhileBlocked(host, request) {
   if (depthOf(request) >= MAX_DEPTH) return new Response("the asked methods keep asking each other", { status: 508 });
   if (host.publisher.committed.phase === "missing") await awaitCreate(host);
   try {
-    return await answer(host, request, host.publisher.committed);
+    return await answer(host, request, host.simulation ? host.snapshot : host.publisher.committed); // checkpoints bypass the Publisher
   } catch (error) {
     host.report(error);
     return new Response("the asked method threw; see the backend's log", { status: 500 });

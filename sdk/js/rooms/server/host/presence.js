@@ -38,6 +38,9 @@ export class Presence {
     const { record, instance } = this.#host, { user } = session;
     if (this.#kicked.has(session)) return;
     if (!user) throw new CloseError(REFUSED, "login-required");
+    // A real-time client opens a second session by itself, which must not undo a kick that it has yet to learn of.
+    const kicked = this.#host.simulation && this.#host.room.sessions.find((other) => other.user === user && this.#kicked.has(other));
+    if (kicked) throw new CloseError(REFUSED, this.#kicked.get(kicked));
     this.#absent.delete(user);
     if (record.online.includes(user)) return;
     if (record.phase === "deleted") throw new CloseError(TRY_LATER, "The room is being deleted");

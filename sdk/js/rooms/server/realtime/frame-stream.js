@@ -2,6 +2,7 @@ import { Writer } from "../../shared/realtime/bytes.js";
 import { MAX_HISTORY, MAX_UNRELIABLE, writeFrameHeader } from "../../shared/realtime/protocol.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { StreamStart } from "../../shared/realtime/protocol.js" */
+/** @import { InputQueue } from "./inputs.js" */
 /** @import { Simulation } from "./simulation.js" */
 
 /** @typedef {{ number: number, tick: number, view: unknown }} Frame */
@@ -26,11 +27,11 @@ export class FrameStream {
   /** The last frame that was too large to be unreliable. Waiting for it keeps such frames from queueing up. */
   #oversized = 0;
 
-  /** @param {Simulation} simulation @param {number} id @param {string} page */
-  constructor(simulation, id, page) {
+  /** @param {Simulation} simulation @param {number} id @param {InputQueue} queue */
+  constructor(simulation, id, queue) {
     this.#simulation = simulation;
     this.id = id;
-    this.page = page;
+    this.queue = queue;
   }
 
   get hasStarted() {
@@ -45,11 +46,11 @@ export class FrameStream {
     return lag <= maxLag || tick - frames[frames.length - 1].tick >= Math.min(lag / 4, maxLag);
   }
 
-  /** Returns the fields of the JSON message that starts the stream. @param {Session} session @param {unknown} view */
-  describe(session, view) {
-    const { tick, settings: { tickEvery, inputsPerPacket, inputs, decimals, codec } } = this.#simulation;
+  /** Returns the fields of the JSON message that starts the stream. @param {unknown} view */
+  describe(view) {
+    const { tick, settings: { tickEvery, inputsPerPacket, inputs, valueless, decimals, codec } } = this.#simulation;
     /** @type {StreamStart} */
-    const realtime = { stream: this.id, tick, applied: this.#queueOf(session).applied, tickEvery, inputsPerPacket, inputs, decimals };
+    const realtime = { stream: this.id, tick, applied: this.queue.applied, tickEvery, inputsPerPacket, inputs, valueless, decimals };
     return JSON.stringify({ view: codec.round(view), realtime }).slice(1, -1);
   }
 
@@ -60,7 +61,7 @@ export class FrameStream {
 
   /** @param {Session} session @param {unknown} view @param {boolean} isReliable */
   send(session, view, isReliable) {
-    const base = /** @type {Frame} */ (this.#base), { tick } = this.#simulation, { applied, received } = this.#queueOf(session), number = this.#number + 1;
+    const base = /** @type {Frame} */ (this.#base), { tick } = this.#simulation, { applied, received } = this.queue, number = this.#number + 1;
     writer.length = 0;
     writeFrameHeader(writer, { stream: this.id, number, base: base.number, tick, applied, received });
     writer.append(this.#simulation.deltaOf(base.view, view));
@@ -76,10 +77,5 @@ export class FrameStream {
   acknowledge(number) {
     const index = number - (this.#unacknowledged[0]?.number ?? Infinity);
     if (index >= 0 && index < this.#unacknowledged.length) this.#base = this.#unacknowledged.splice(0, index + 1)[index];
-  }
-
-  /** @param {Session} session */
-  #queueOf(session) {
-    return this.#simulation.inputs.queueOf(session.user, this.page);
   }
 }

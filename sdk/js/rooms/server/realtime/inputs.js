@@ -4,6 +4,7 @@ import { isRecord } from "../../shared/json.js";
 import { malformed } from "../../shared/realtime/bytes.js";
 import { DeltaCodec } from "../../shared/realtime/delta.js";
 import { MAX_INPUT, maxPending } from "../../shared/realtime/protocol.js";
+import { entryOf } from "../views/shared-parts.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Reader } from "../../shared/realtime/bytes.js" */
 /** @import { PacketHeader } from "../../shared/realtime/protocol.js" */
@@ -15,7 +16,8 @@ import { MAX_INPUT, maxPending } from "../../shared/realtime/protocol.js";
 
 /** How much lost time late inputs may make up for. */
 const CATCH_UP_MS = 250;
-const MAX_PAGES = 4;
+/** How many of a user's queues are kept beyond those that have a session. */
+const MAX_IDLE_QUEUES = 4;
 
 const codec = new DeltaCodec();
 
@@ -23,6 +25,8 @@ const codec = new DeltaCodec();
 export class InputQueue {
   /** @type {QueuedInput[]} */
   waiting = [];
+  /** The session that has synced last for the client. @type {Session | undefined} */
+  session;
   #newest;
   #limit;
   /** A ring of the recent inputs, as bases for deltas. @type {({ number: number, value: unknown } | undefined)[]} */
@@ -93,18 +97,15 @@ export class Inputs {
   constructor(settings, saved) {
     this.#settings = settings;
     this.#limit = maxPending(settings.tickEvery);
-    for (const [user, page, applied] of saved) this.queueOf(user, page, applied);
+    for (const [user, page, applied] of saved) this.#queueOf(user, page, applied);
     for (const player of this.#players.values()) player.credit = this.#limit; // for the inputs of the pause
   }
 
-  /** @param {string} user @param {string} page */
-  queueOf(user, page, applied = 0) {
-    let player = this.#players.get(user);
-    if (!player) this.#players.set(user, player = { credit: 0, queues: new Map() });
-    const { queues } = player;
-    let queue = queues.get(page);
-    if (!queue) queues.set(page, queue = new InputQueue(applied, this.#limit));
-    if (queues.size > MAX_PAGES) queues.delete(queues.keys().next().value ?? "");
+  /** Returns a client's queue, which outlasts its sessions. @param {Session} session @param {string} page @param {Session[]} sessions the room's */
+  attach(session, page, sessions) {
+    const queue = this.#queueOf(session.user, page, 0), { queues } = this.#playerOf(session.user);
+    const idle = [...queues].filter(([, { session: owner }]) => !owner || owner === session || !sessions.includes(owner)).filter(([key]) => key !== page);
+    for (const [key] of idle.slice(0, -MAX_IDLE_QUEUES)) queues.delete(key);
     return queue;
   }
 
@@ -134,5 +135,15 @@ export class Inputs {
     const saved = [];
     for (const [user, { queues }] of this.#players) for (const [page, { applied }] of queues) if (applied) saved.push([user, page, applied]);
     return saved.length ? saved : undefined;
+  }
+
+  /** @param {string} user */
+  #playerOf(user) {
+    return entryOf(this.#players, user, () => ({ credit: 0, queues: new Map() }));
+  }
+
+  /** @param {string} user @param {string} page @param {number} applied */
+  #queueOf(user, page, applied) {
+    return entryOf(this.#playerOf(user).queues, page, () => new InputQueue(applied, this.#limit));
   }
 }

@@ -25,6 +25,7 @@ export class RealtimeSettings {
     /** @type {Record<string, number>} */
     this.decimals = { ...decimals };
     this.inputs = Object.keys(sample).filter((key) => sample[key] instanceof Input);
+    this.valueless = this.inputs.filter((name) => !sample[name].schema);
     this.codec = new DeltaCodec(decimals);
   }
 }

@@ -5,7 +5,6 @@ import { Reader, Writer } from "../../shared/realtime/bytes.js";
 import { MAX_PACKET, readPacketHeader } from "../../shared/realtime/protocol.js";
 import { callerOf, currentRun } from "../host/run.js";
 import { isThenable } from "../host/timeout.js";
-import { mayNameBuiltin } from "../state/prototype-pollution.js";
 import { validate } from "../calls/validate.js";
 import { onlineSetOf } from "../views/events.js";
 import { FrameStream } from "./frame-stream.js";
@@ -43,11 +42,13 @@ export class Simulation {
     this.inputs = new Inputs(settings, host.record.appliedInputs ?? []);
   }
 
-  /** Replaces a session's stream, after its sync. @param {Session} session @param {number} id @param {string} page */
+  /** Starts a new stream after a sync, and names the client's previous session if that is another. @param {Session} session @param {number} id @param {string} page */
   subscribe(session, id, page) {
-    const stream = new FrameStream(this, id, page), budget = this.#clients.get(session)?.budget ?? new PacketBudget(this.tick, this.settings.tickEvery);
+    const queue = this.inputs.attach(session, page, this.#host.room.sessions), replaced = queue.session === session ? undefined : queue.session;
+    queue.session = session;
+    const stream = new FrameStream(this, id, queue), budget = this.#clients.get(session)?.budget ?? new PacketBudget(this.tick, this.settings.tickEvery);
     this.#clients.set(session, { stream, budget });
-    return stream;
+    return { stream, replaced };
   }
 
   /** Takes a client's acknowledgement and inputs. It throws a CloseError if no client of ours would send the packet. @param {Session} session @param {Buffer} data */
@@ -60,7 +61,7 @@ export class Simulation {
       const { stream } = client, reader = new Reader(data), header = readPacketHeader(reader);
       if (header.stream !== stream.id) return;
       stream.acknowledge(header.frame);
-      this.inputs.queueOf(session.user, stream.page).receive(header, reader, session);
+      stream.queue.receive(header, reader, session);
     } catch {
       throw new CloseError(REFUSED, "invalid-message");
     }
@@ -85,10 +86,9 @@ export class Simulation {
   async step() {
     const host = this.#host, { object } = host.instance, start = performance.now();
     try {
-      const uses = this.#usesOf(this.inputs.take(onlineSetOf(host.record.online)));
-      if (uses.length) await this.#applyAll(uses);
+      await this.#applyAll(this.#usesOf(this.inputs.take(onlineSetOf(host.record.online))));
       const action = () => synchronous(object.tick?.(this.settings.tickEvery));
-      if (object.tick) await host.runIfPresent({ name: "tick", action, mirror: this.#mirror, hasSafeInput: true, lacksCaller: true });
+      if (object.tick) await host.runIfPresent({ name: "tick", action, mirror: this.#mirror, lacksCaller: true });
     } finally {
       this.tick++;
       this.#deltas.byBase.clear();
@@ -109,25 +109,29 @@ export class Simulation {
     return uses;
   }
 
-  /** Inputs share one comparison of the state. If one fails, they run again separately, so that the others still take effect. @param {Use[]} uses */
+  /** Inputs share one comparison of the state. If one fails, those before it run again. @param {Use[]} uses @returns {Promise<void>} */
   async #applyAll(uses) {
-    const hasSucceeded = uses.length > 1 && await this.#apply(uses).then(({ refused }) => !refused, () => false);
-    if (hasSucceeded) return;
-    for (const use of uses) {
-      if (this.#host.record.online.includes(use.session.user)) await this.#apply([use]).catch((error) => this.#host.report(error));
-    }
-  }
-
-  /** @param {Use[]} uses */
-  #apply(uses) {
+    const host = this.#host, online = uses.filter(({ session }) => host.record.online.includes(session.user));
+    if (!online.length) return;
+    let passed = 0;
     const action = () => {
-      for (const use of uses) {
+      for (const use of online) {
         const result = this.#run(use);
         if (result instanceof Refusal) return result;
+        passed++;
       }
     };
-    const [{ name, session }] = uses, hasSafeInput = !uses.some(({ json }) => mayNameBuiltin(json));
-    return this.#host.runIfPresent({ name, action, caller: callerOf(session), mirror: this.#mirror, hasSafeInput });
+
+    const [{ name, session }] = online;
+    try {
+      const { refused } = await host.runIfPresent({ name, action, caller: callerOf(session), mirror: this.#mirror });
+      if (!refused || online.length === 1 || host.record.phase !== "present") return;
+      for (const part of [online.slice(0, passed), online.slice(passed + 1)]) await this.#applyAll(part);
+    } catch (error) {
+      if (online.length === 1) return host.report(error);
+      const suspect = passed < online.length ? passed : online.length >> 1; // an invalid state does not show who wrote it
+      for (const part of [online.slice(0, suspect), [online[suspect]], online.slice(suspect + 1)]) await this.#applyAll(part);
+    }
   }
 
   /** @param {Use} use */

@@ -65,9 +65,9 @@ export class OptimisticUpdates {
 
   /** Returns what `#preview` left out, with the newest snapshot so that no view goes back. @param {Change} change @returns {Change} */
   #answer(change) {
-    const { session, sync, stream, replies } = change, snapshot = this.#shown;
+    const { session, sync, stream, replaced, replies } = change, snapshot = this.#shown;
     if (!session || !this.#unanswered.has(change)) return { snapshot };
     if (this.#lastUnanswered.get(session) === change) this.#lastUnanswered.delete(session);
-    return { snapshot, session, sync, stream, replies };
+    return { snapshot, session, sync, stream, replaced, replies };
   }
 }

@@ -20,6 +20,7 @@ import { Views } from "./views.js";
  * @property {Reply[]} [replies]
  * @property {number} [sync] the number of the session's sync, whose `replies` are all that the room has for the page
  * @property {FrameStream} [stream] replaces the patches after that sync
+ * @property {Session} [replaced] the page's previous session, which gets no further events
  * @property {boolean} [isCheckpointed] the change hurries no commit, and is sent by the next `showTick`
  */
 /** Events and replies that reveal nothing uncommitted. @typedef {Pick<Change, "events" | "session" | "replies">} Notice */
@@ -29,6 +30,7 @@ import { Views } from "./views.js";
  * @property {unknown} [view] the view that the page currently has
  * @property {Snapshot} [snapshot] what that view shows
  * @property {FrameStream} [stream]
+ * @property {boolean} [isReplaced]
  * @property {boolean} [isDelivered] whether the stream's last frame was reliable
  * @property {boolean} [viewFailed] whether the page was told that its view throws
  * @property {Down} [owed] the answers that the page gets with its next view
@@ -159,8 +161,9 @@ export class Publisher {
   }
 
   /** @param {Change} change */
-  #owe({ session, sync, stream, replies = [] }) {
+  #owe({ session, sync, stream, replaced, replies = [] }) {
     if (!session) return;
+    if (replaced) this.#subscribers.set(replaced, { isReplaced: true, owed: { replaced: true } });
     if (sync !== undefined) return void this.#subscribers.set(session, { stream, owed: { sync, ...this.#identity, replies } });
     const subscriber = this.#subscribers.get(session);
     if (!subscriber) return; // the page gets its replies with its sync
@@ -180,6 +183,7 @@ export class Publisher {
       const subscriber = this.#subscribers.get(session), ownEvents = events.fieldFor(session.user);
       try {
         if (!subscriber) round.sender.send(session, [ownEvents]);
+        else if (subscriber.isReplaced) update(session, subscriber, round, "", undefined);
         else update(session, subscriber, round, ownEvents, online.has(session.user) ? views : undefined);
       } catch (error) {
         errors.push(error);
@@ -214,7 +218,7 @@ function hold(session, subscriber) {
  */
 function update(session, subscriber, round, events, views) {
   const { snapshot, isDeleted, sender } = round, { owed, viewFailed, stream } = subscriber;
-  const next = views && (stream ? nextFrame(session, subscriber, stream, round, views, Boolean(owed || events)) : nextPatches(session, subscriber, snapshot, views));
+  const next = views && (stream ? nextFrame(session, subscriber, stream, round, views, Boolean(events)) : nextPatches(session, subscriber, snapshot, views));
   const replies = owed?.replies ?? [], fitting = countFitting(replies), hasMore = fitting < replies.length;
   sender.send(session, [
     owed ? fieldsOf(hasMore ? { ...owed, replies: replies.slice(0, fitting) } : owed) : "",
@@ -238,18 +242,20 @@ function update(session, subscriber, round, events, views) {
 const nextPatches = (session, subscriber, snapshot, views) => isSame(snapshot, subscriber.snapshot) ? undefined : views.next(session, subscriber.view);
 
 /**
- * Sends a stream its frame, or returns the fields that start it. Between ticks, only a reply or an event needs one, which must arrive first.
- * @param {Session} session @param {Subscriber} subscriber @param {FrameStream} stream @param {Round} round @param {Views} views @param {boolean} hasMessage
+ * Sends a stream its frame, or returns the fields that start it.
+ * @param {Session} session @param {Subscriber} subscriber @param {FrameStream} stream @param {Round} round @param {Views} views @param {boolean} hasEvents
  */
-function nextFrame(session, subscriber, stream, { snapshot, isTick }, views, hasMessage) {
-  const isReliable = Boolean(subscriber.owed) || hasMessage && !isTick, isCurrent = isSame(snapshot, subscriber.snapshot);
-  const isDue = !stream.hasStarted || (isReliable ? !subscriber.isDelivered || !isCurrent || isTick : isTick && session.connected && stream.isReady);
-  if (!isDue) return undefined;
+function nextFrame(session, subscriber, stream, { snapshot, isTick, isDeleted }, views, hasEvents) {
+  const isCurrent = isSame(snapshot, subscriber.snapshot);
+  // A reply, a deletion, and an event between two ticks must find their effect in the view.
+  const mustArrive = Boolean(subscriber.owed) || isDeleted || hasEvents && !isTick;
+  const isNeeded = mustArrive && !(isCurrent && subscriber.isDelivered), isRegular = isTick && session.connected && stream.isReady;
+  if (stream.hasStarted && !isNeeded && !isRegular) return undefined;
 
   const view = isCurrent ? subscriber.view : views.viewOf(session, subscriber.view);
-  if (stream.hasStarted) stream.send(session, view, isReliable);
-  subscriber.isDelivered = isReliable;
-  return { view, update: stream.hasStarted ? "" : stream.describe(session, view) };
+  if (stream.hasStarted) stream.send(session, view, isNeeded);
+  subscriber.isDelivered = isNeeded || isCurrent && subscriber.isDelivered;
+  return { view, update: stream.hasStarted ? "" : stream.describe(view) };
 }
 
 /** @param {Reply[]} replies */

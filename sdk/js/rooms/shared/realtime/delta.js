@@ -18,7 +18,7 @@ const LOOKAHEAD = 64, MAX_MISSES = 8;
 /** @param {unknown} value @returns {value is Record<string, any>} */
 const isObject = (value) => typeof value === "object" && value !== null;
 /** @param {unknown} value @returns {value is Record<string, any>} */
-const isRecord = (value) => isObject(value) && !Array.isArray(value);
+const isFields = (value) => isObject(value) && !Array.isArray(value);
 /** @param {unknown} item */
 const idOf = (item) => isObject(item) ? item.id : undefined;
 /** @param {unknown} a @param {unknown} b */
@@ -171,7 +171,7 @@ export class DeltaCodec {
 
     const typed = code - TYPED;
     if (typeof before === "number") return (Math.round(before * (scale ?? 1)) + (typed % 2 ? -(typed + 1) / 2 : typed / 2 + 1)) / (scale ?? 1);
-    const keys = isRecord(before) ? Object.keys(before) : undefined;
+    const keys = isFields(before) ? Object.keys(before) : undefined;
     if (!keys || keys.length > MAX_MASKED_FIELDS || typed >= 2 ** keys.length) throw malformed();
     const after = { ...before };
     for (const [i, key] of keys.entries()) if (typed & 1 << i) after[key] = this.#read(reader, before[key], this.#scales.get(key), depth + 1);
@@ -205,4 +205,4 @@ export class DeltaCodec {
 }
 
 /** A new item is a delta from the record before it, which usually has the same keys. @param {unknown} previous */
-const templateOf = (previous) => isRecord(previous) ? previous : undefined;
+const templateOf = (previous) => isFields(previous) ? previous : undefined;

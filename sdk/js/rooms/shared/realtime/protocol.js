@@ -23,6 +23,7 @@ export const maxPending = (tickEvery) => Math.min(Math.max(Math.ceil(1000 / tick
  * @property {number} tickEvery
  * @property {number} inputsPerPacket
  * @property {string[]} inputs
+ * @property {string[]} valueless the inputs that take no value
  * @property {Record<string, number>} decimals
  */
 

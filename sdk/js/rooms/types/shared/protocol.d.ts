@@ -71,6 +71,10 @@ export type Down = {
      * comes with the view that starts a stream of frames
      */
     realtime?: import("./realtime/protocol.js").StreamStart;
+    /**
+     * in a real-time room: another session has synced for the same page, and gets all later events
+     */
+    replaced?: true;
     events?: EventMessage[];
     replies?: Reply[];
 };
@@ -106,6 +110,7 @@ export type Down = {
  * @property {unknown} [view] replaces the page's view
  * @property {Patch[]} [patches] change the page's view
  * @property {import("./realtime/protocol.js").StreamStart} [realtime] comes with the view that starts a stream of frames
+ * @property {true} [replaced] in a real-time room: another session has synced for the same page, and gets all later events
  * @property {EventMessage[]} [events]
  * @property {Reply[]} [replies]
  */

@@ -199,9 +199,13 @@ export interface SmoothOptions<R, Own> {
         [Name in keyof InputValues<R>]?: (own: Mutable<Own>, value: InputValues<R>[Name]) => unknown;
     };
 }
+/** An input without a value is held while it is true. */
+type Held<Values> = {
+    [Name in keyof Values]?: [Values[Name]] extends [undefined] ? boolean : Values[Name];
+};
 /**
  * Sends the inputs that are held now, once per tick, and returns the view to draw, or undefined before the first one. Call it for each
  * animation frame, with that frame's time.
  */
-export type Smoothed<R> = (now: number, inputs?: Partial<InputValues<R>>) => View<R> | undefined;
+export type Smoothed<R> = (now: number, inputs?: Held<InputValues<R>>) => View<R> | undefined;
 export {};

@@ -1,3 +1,4 @@
+import { InputClock } from "./input-clock.js";
 import { InputSender } from "./input-sender.js";
 import type { StreamStart } from "../../shared/realtime/protocol.js";
 import type { Connection, Link } from "../link.js";
@@ -14,10 +15,7 @@ export declare class RealtimeConnection implements Connection {
     inputs: InputSender;
     /** @type {Set<(timed: TimedView) => void>} */
     onView: Set<(timed: TimedView) => void>;
-    /** When the next tick's inputs are due, on the clock of `performance.now`. */
-    dueAt: number;
-    /** The time from the last tick's inputs to the next. */
-    interval: number;
+    clock: InputClock;
     tick: number;
     /** @param {Link} link @param {OpenSession} open @param {{ mayUpgrade?: boolean, isStepped?: boolean }} options `isStepped` makes each input a tick of its own, for tests */
     constructor(link: Link, open: OpenSession, options: {
@@ -38,9 +36,9 @@ export declare class RealtimeConnection implements Connection {
     close(): Promise<void>;
     /** @param {string} name */
     isInput(name: string): boolean;
-    /** Sends an input with the next tick. A later value replaces it until then. @param {string} name @param {unknown} value */
+    /** @param {string} name @param {unknown} value */
     input(name: string, value: unknown): boolean;
-    /** Adds the inputs of each tick that is due. A render loop calls it. @param {number} now @param {Record<string, unknown>} [held] */
+    /** Sends the inputs of each tick that is due. A render loop calls it. @param {number} now @param {Record<string, unknown>} [held] */
     advance(now: number, held?: Record<string, unknown>): void;
 }
 /**

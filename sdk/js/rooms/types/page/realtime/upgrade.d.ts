@@ -1,4 +1,3 @@
-/** @import { Connection, Listener } from "../link.js" */
 import type { Connection, Listener } from "../link.js";
 export type Session = Connection & {
     transport?: string;
@@ -9,7 +8,7 @@ export type OpenSession = (listener: Listener, options?: {
 }) => Session;
 /**
  * Holds a room's current session, and replaces its WebSocket with WebTransport once that works. Starting with WebTransport would delay
- * every join, and by 5 s on a network that blocks UDP.
+ * every join, and by 5 s on a network that blocks UDP. The room sends each event to the old session until it answers the new one's sync.
  */
 export declare class UpgradableSession {
     #private;
@@ -19,6 +18,4 @@ export declare class UpgradableSession {
     constructor(open: OpenSession, listener: Listener);
     upgrade(): void;
     close(): Promise<void>;
-    /** Closes the replaced session. Call it once the room has answered on the new one, so that the user never counts as offline. */
-    retire: () => void;
 }

@@ -1,4 +1,5 @@
 import type { Session } from "@trunkline/backend";
+import type { InputQueue } from "./inputs.js";
 import type { Simulation } from "./simulation.js";
 export type Frame = {
     number: number;
@@ -12,14 +13,14 @@ export type Frame = {
 export declare class FrameStream {
     #private;
     id: number;
-    page: string;
-    /** @param {Simulation} simulation @param {number} id @param {string} page */
-    constructor(simulation: Simulation, id: number, page: string);
+    queue: InputQueue;
+    /** @param {Simulation} simulation @param {number} id @param {InputQueue} queue */
+    constructor(simulation: Simulation, id: number, queue: InputQueue);
     get hasStarted(): boolean;
     /** Whether the client should get the frame of this tick. */
     get isReady(): boolean;
-    /** Returns the fields of the JSON message that starts the stream. @param {Session} session @param {unknown} view */
-    describe(session: Session, view: unknown): string;
+    /** Returns the fields of the JSON message that starts the stream. @param {unknown} view */
+    describe(view: unknown): string;
     /** Call it once that message is sent. @param {unknown} view */
     start(view: unknown): void;
     /** @param {Session} session @param {unknown} view @param {boolean} isReliable */

@@ -19,6 +19,8 @@ export declare class InputQueue {
     applied: number;
     /** @type {QueuedInput[]} */
     waiting: QueuedInput[];
+    /** The session that has synced last for the client. @type {Session | undefined} */
+    session: Session | undefined;
     /** @param {number} applied @param {number} limit */
     constructor(applied: number, limit: number);
     get received(): number;
@@ -31,8 +33,8 @@ export declare class Inputs {
     #private;
     /** @param {RealtimeSettings} settings @param {SavedInputs} saved */
     constructor(settings: RealtimeSettings, saved: SavedInputs);
-    /** @param {string} user @param {string} page */
-    queueOf(user: string, page: string, applied?: number): InputQueue;
+    /** Returns a client's queue, which outlasts its sessions. @param {Session} session @param {string} page @param {Session[]} sessions the room's */
+    attach(session: Session, page: string, sessions: Session[]): any;
     /** Returns the inputs for the next tick, and drops those of users who have left. @param {ReadonlySet<string>} online */
     take(online: ReadonlySet<string>): QueuedInput[];
     /** @returns {SavedInputs | undefined} */

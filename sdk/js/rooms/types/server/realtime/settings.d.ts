@@ -6,6 +6,7 @@ export declare class RealtimeSettings {
     /** @type {Record<string, number>} */
     decimals: Record<string, number>;
     inputs: string[];
+    valueless: string[];
     codec: DeltaCodec;
     /** @param {string} name the class's @param {Record<string, any>} sample an object of the class */
     constructor(name: string, sample: Record<string, any>);

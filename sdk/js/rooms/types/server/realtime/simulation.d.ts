@@ -19,8 +19,11 @@ export declare class Simulation {
     tick: number;
     /** @param {Host} host @param {RealtimeSettings} settings */
     constructor(host: Host, settings: RealtimeSettings);
-    /** Replaces a session's stream, after its sync. @param {Session} session @param {number} id @param {string} page */
-    subscribe(session: Session, id: number, page: string): FrameStream;
+    /** Starts a new stream after a sync, and names the client's previous session if that is another. @param {Session} session @param {number} id @param {string} page */
+    subscribe(session: Session, id: number, page: string): {
+        stream: FrameStream;
+        replaced: any;
+    };
     /** Takes a client's acknowledgement and inputs. It throws a CloseError if no client of ours would send the packet. @param {Session} session @param {Buffer} data */
     receive(session: Session, data: Buffer): void;
     /** @param {unknown} base @param {unknown} view */

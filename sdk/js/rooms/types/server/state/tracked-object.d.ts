@@ -26,6 +26,9 @@ export declare class TrackedObject {
     /** @param {any} object @param {symbol} room the first to add it */
     constructor(object: any, room: symbol);
     get isChanged(): boolean;
+    get isFrozenWithChanges(): boolean;
+    /** Reports whether its room has changed it through a variable while it was in another place. @param {() => string} path */
+    wasChangedElsewhere(path: () => string): boolean;
     /** Reports whether a further use by a room shows that it is a constant. @param {symbol | undefined} room */
     isConstantFor(room: symbol | undefined): boolean;
     /** The content without any function's writes, but with those that other code has made since. */
@@ -41,6 +44,10 @@ export declare class TrackedObject {
     showPrototype(): void;
     /** Does what the holder that has unlisted it would have done at its end. */
     endUnlisted(): void;
-    keepChanges(): void;
+    /** @param {() => string} [path] where the function has added it */
+    keepChanges(path?: () => string): void;
+    /** A frozen object cannot be restored, so later functions get a stand-in for it. */
     restore(): void;
+    /** Discards every change since the object had this content, unless a function holds it now. @param {object} content */
+    rewind(content: object): void;
 }

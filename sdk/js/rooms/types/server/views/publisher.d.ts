@@ -28,6 +28,10 @@ export type Change = {
      */
     stream?: FrameStream;
     /**
+     * the page's previous session, which gets no further events
+     */
+    replaced?: Session;
+    /**
      * the change hurries no commit, and is sent by the next `showTick`
      */
     isCheckpointed?: boolean;
@@ -43,6 +47,7 @@ export type Subscriber = {
      */
     snapshot?: Snapshot;
     stream?: FrameStream;
+    isReplaced?: boolean;
     /**
      * whether the stream's last frame was reliable
      */

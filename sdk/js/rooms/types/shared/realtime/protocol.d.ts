@@ -20,6 +20,10 @@ export type StreamStart = {
     tickEvery: number;
     inputsPerPacket: number;
     inputs: string[];
+    /**
+     * the inputs that take no value
+     */
+    valueless: string[];
     decimals: Record<string, number>;
 };
 export type FrameHeader = {
@@ -51,6 +55,7 @@ export type FrameHeader = {
  * @property {number} tickEvery
  * @property {number} inputsPerPacket
  * @property {string[]} inputs
+ * @property {string[]} valueless the inputs that take no value
  * @property {Record<string, number>} decimals
  */
 /**

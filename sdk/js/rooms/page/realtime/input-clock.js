@@ -1,0 +1,74 @@
+import { checkInputs } from "./input-sender.js";
+/** @import { StreamStart } from "../../shared/realtime/protocol.js" */
+/** @import { InputSender } from "./input-sender.js" */
+
+/** After a longer break, as in a hidden tab, the missed inputs are skipped. */
+const MAX_CATCH_UP_TICKS = 4;
+/** How much longer a tick lasts for a client whose inputs pile up in the room. */
+const SLOWDOWN = 1.25;
+/** A render loop that has not run for this long no longer drives the clock. */
+const IDLE_LOOP_MS = 200;
+
+/** Combines a client's inputs into one set per tick. A render loop drives it, or else a timer. */
+export class InputClock {
+  /** When the next tick's inputs are due, on the clock of `performance.now`. */
+  dueAt = -Infinity;
+  /** The time from the last tick's inputs to the next. */
+  interval = 1;
+  #inputs;
+  #send;
+  /** The inputs that were sent one by one, until the next tick. @type {Record<string, unknown> | undefined} */
+  #staged;
+  #loopRanAt = -Infinity;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+
+  /** @param {InputSender} inputs @param {() => void} send sends a packet */
+  constructor(inputs, send) {
+    this.#inputs = inputs;
+    this.#send = send;
+  }
+
+  /** Adds an input to the next tick. A later value replaces it until then. @param {StreamStart} settings @param {string} name @param {unknown} value */
+  stage(settings, name, value) {
+    this.#staged = checkInputs({ ...this.#staged, [name]: value });
+    this.#runTimer(settings);
+  }
+
+  /** @param {StreamStart} settings @param {number} now @param {Record<string, unknown>} [held] */
+  runLoop(settings, now, held) {
+    this.#loopRanAt = performance.now();
+    this.#addDue(settings, now, held);
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+    this.#staged = undefined;
+  }
+
+  /** @param {StreamStart} settings */
+  #runTimer(settings) {
+    const now = performance.now();
+    clearTimeout(this.#timer);
+    if (now - this.#loopRanAt > IDLE_LOOP_MS) {
+      this.dueAt = Math.max(this.dueAt, now - settings.tickEvery / 2);
+      this.#addDue(settings, now);
+    }
+    if (this.#staged) this.#timer = setTimeout(() => this.#runTimer(settings), Math.max(this.dueAt - now, 4));
+  }
+
+  /** @param {StreamStart} settings @param {number} now @param {Record<string, unknown>} [held] */
+  #addDue({ tickEvery, inputsPerPacket }, now, held) {
+    const inputs = this.#inputs, isHeld = Object.values(held ?? {}).some((value) => value !== undefined);
+    let mustSend = !isHeld;
+    if (now - this.dueAt > MAX_CATCH_UP_TICKS * tickEvery) this.dueAt = now;
+    for (; this.dueAt <= now; this.dueAt += this.interval) {
+      this.interval = inputs.backlog > inputsPerPacket + 2 ? SLOWDOWN * tickEvery : tickEvery;
+      if (!isHeld && !this.#staged || inputs.isFull) continue;
+      inputs.add(checkInputs({ ...held, ...this.#staged }));
+      mustSend ||= Boolean(this.#staged);
+      this.#staged = undefined;
+    }
+    if (inputs.unsent >= (mustSend ? 1 : inputsPerPacket)) this.#send();
+  }
+}
