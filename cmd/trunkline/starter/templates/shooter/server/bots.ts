@@ -1,6 +1,5 @@
-import type { Input } from "./input.ts";
 import { type Point, distance, isSolid } from "./physics.ts";
-import type { Game, Ship } from "./state.ts";
+import type { Game, Ship, Steering } from "./state.ts";
 
 /** Checks for line of sight between two points, by sampling nine points along the way. */
 function isInSight(a: Point, b: Point) {
@@ -19,7 +18,7 @@ function detour(range: number) {
 }
 
 /** Returns a bot's input for this tick. It approaches the nearest ship, circles it, and fires in inaccurate bursts. Bots are stateless. */
-export function botInput(game: Game, ship: Ship): Input {
+export function botInput(game: Game, ship: Ship): Steering {
   const enemies = game.ships.filter((other) => other !== ship && other.health);
   enemies.sort((a, b) => distance(ship, a) - distance(ship, b));
   const target = enemies[0] ?? ship;
@@ -34,5 +33,5 @@ export function botInput(game: Game, ship: Ship): Input {
 
   const course = bearing + side * detour(range);
   const fire = target !== ship && range < 380 && isInBurst && isInSight(ship, target);
-  return { number: 0, x: Math.cos(course) * 0.6, y: Math.sin(course) * 0.6, aim: bearing + shake, fire, seenTick: game.tick };
+  return { x: Math.cos(course) * 0.6, y: Math.sin(course) * 0.6, aim: bearing + shake, fire };
 }

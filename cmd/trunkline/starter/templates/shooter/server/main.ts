@@ -1,10 +1,9 @@
 import { serve } from "@trunkline/rooms";
-import { handlers } from "./rooms.ts";
+import { rooms } from "./rooms.ts";
 import { store } from "./store.ts";
 
-const inspect = process.env.INSPECT === "1"; // `npm run dev` sets it
-
-// After a crash, a spare backend takes over once `grace` expires, and matches rewind by up to `saveEvery`.
+// After a crash, a spare backend takes over once `grace` expires.
 // `functionTimeout` restarts the backend after an endless loop.
-// If you add typed rooms, `dryRun` makes each deploy test their `join` and `tick`, and `inspect` lets operators view and edit them.
-serve(handlers.kinds, { store, grace: 200, saveEvery: 1000, functionTimeout: 15_000, dryRun: ["join", "tick"], inspect });
+// `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
+// `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
+serve(rooms, { store, grace: 200, functionTimeout: 15_000, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });

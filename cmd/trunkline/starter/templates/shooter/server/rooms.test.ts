@@ -1,163 +1,160 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { type Player, type TestApp, startApp } from "@trunkline/backend/testing";
-import { encodeInputs } from "./input.ts";
-import { moveShip } from "./physics.ts";
-import { handlers } from "./rooms.ts";
-import { type Game, SEATS } from "./state.ts";
-import { decodeGame, isMotion } from "./updates.ts";
+import { smooth } from "@trunkline/rooms/play";
+import { startGame } from "@trunkline/rooms/testing";
+import { steer } from "./physics.ts";
+import { rooms } from "./rooms.ts";
+import { type Game, HEALTH, SEATS, type Ship, shipOf } from "./state.ts";
 
-const MATCH = "match:0000000001-eu";
-const input = (number: number, more = {}) => ({ number, x: 1, y: 0, aim: 0, fire: false, seenTick: 0, ...more });
+const RIGHT = { x: 1, y: 0, aim: 0, fire: false };
+const FIRE = { x: 0, y: 0, aim: 0, fire: true };
 
-async function quickMatch(app: TestApp, user: string, region: string) {
-  const player = await app.join("lobby", user, { region });
-  await player.send("find");
-  return String(Buffer.from(await player.next()));
-}
-
-/** Returns the game as the player's client would see it, even if every motion but the last was lost. */
-const seenBy = ({ received }: Player) => decodeGame(received.findLast((message) => !isMotion(message)), received.findLast(isMotion));
-
-/** Starts a node and the backend, and gives Ann the first seat. The match advances only in `app.tick`. */
+/** Starts a node and the backend, and gives Ann the first seat. The match advances only in `tick`. */
 async function startMatch(t: TestContext) {
-  const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
-  const ann = await app.join(MATCH, "ann");
-  await app.tick(MATCH);
+  const app = await startGame(t, rooms);
+  const ann = await app.as("ann").arena.match();
 
-  const edit = (change: (game: Game) => unknown) => app.do(MATCH, (room) => void change(room.data.game));
-  return { app, ann, edit };
+  const tick = (count = 1) => app.tick("arena", ann.id, count);
+  const edit = (change: (game: Game) => unknown) => app.do("arena", ann.id, ({ state }) => void change(state));
+  const place = (seat: number, fields: Partial<Ship>) => edit((game) => Object.assign(game.ships[seat], fields));
+
+  async function invite(user: string) {
+    const arena = app.as(user).arena(ann.id);
+    await arena.joined;
+    return arena;
+  }
+
+  /** Waits for the alarm that ends the match, and for its post. */
+  async function awaitResult() {
+    const deadline = Date.now() + 10_000;
+    while (!ann.state?.over && Date.now() < deadline) await tick();
+    assert.equal(ann.state?.over, true);
+    await app.awaitPosts();
+  }
+
+  return { app, ann, tick, edit, place, invite, awaitResult };
 }
 
 // `npm run deploy` aborts if a test fails, so keep one that plays a whole match.
-test("two players meet in the lobby, play a match to its end, and reach the leaderboard", async (t) => {
-  const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true });
-  const match = await quickMatch(app, "ann", "eu");
-  const ann = await app.join(match, "ann");
-  await app.join(await quickMatch(app, "bob", "eu"), "bob");
-  await app.do(match, ({ data: { game } }) => void (game.endTick = 300)); // ten seconds, with the bots
+test("two players meet, play a match to its end, and reach the leaderboard", async (t) => {
+  const { app, ann, tick, edit, awaitResult } = await startMatch(t);
+  const bob = await app.as("bob").arena.match();
+  assert.equal(bob.id, ann.id);
+  await edit((game) => game.endTick = 300); // ten seconds, with the bots
 
   for (let second = 1; second <= 10; second++) {
-    ann.post(encodeInputs([input(second, { fire: true })]));
-    await app.tick(match, 30);
+    ann.steer({ ...RIGHT, fire: true });
+    await tick(30);
   }
-  const eve = await app.join("leaderboard", "eve");
-  await eve.next((rows: Uint8Array) => JSON.parse(String(Buffer.from(rows))).length === 2);
+  await awaitResult();
+  assert.equal((await app.as("eve").leaderboard().joined).length, 2);
 
-  await app.fireAlarm(match);
-  await ann.closed();
+  await app.fireAlarm("arena", ann.id);
+  assert.equal(ann.status, "closed");
 });
 
-test("neither a flood of inputs nor bad bytes make a ship faster than the page predicts", async (t) => {
-  const { app, ann, edit } = await startMatch(t);
-  await edit((game) => Object.assign(game.ships[0], { x: 300, y: 100 }));
+test("neither a flood of inputs nor an invalid one makes a ship faster than the client predicts", async (t) => {
+  const { ann, tick, place } = await startMatch(t);
+  await place(0, { x: 300, y: 100 });
+  const predicted = structuredClone(ann.state!.ships[0]);
 
-  for (let tick = 0; tick < 10; tick++) {
-    for (let i = 1; i <= 20; i++) ann.post(encodeInputs([input(tick * 20 + i, { x: 1000 })]));
-    for (const bad of ["{", new Uint8Array(100).fill(255)]) ann.post(bad);
-    await app.tick(MATCH);
-  }
+  ann.steer({ ...RIGHT, x: 1000 });
+  for (let i = 0; i < 20; i++) ann.steer(RIGHT);
+  await tick(11); // the invalid input uses up a tick
 
-  const [ship] = seenBy(ann).ships;
-  const predicted = { ...ship, x: 300, vx: 0 };
-  for (let tick = 0; tick < 11; tick++) moveShip(predicted, input(0)); // the first tick earned credit for one more input
-  assert.equal(Math.round(ship.x), Math.round(predicted.x));
+  for (let i = 0; i < 10; i++) steer(predicted, RIGHT);
+  assert.equal(ann.state!.ships[0].x.toFixed(1), predicted.x.toFixed(1));
 });
 
-test("each input moves the ship once, although messages are lost, repeated and reordered", async (t) => {
-  const { app, ann, edit } = await startMatch(t);
-  await edit((game) => Object.assign(game.ships[0], { x: 300, y: 100 }));
+test("a player's shot appears before the backend has it, and where the backend then puts it", async (t) => {
+  const { ann, tick } = await startMatch(t);
+  const frame = smooth(ann, { own: (game) => shipOf(game, "ann"), predict: { steer } });
+  frame(0);
 
-  const inputs = [1, 2, 3, 4, 5, 6, 7, 8, 9].map((number) => input(number, { x: number / 8 - 0.25 }));
-  for (const count of [1, 3, 3, 2, 9, 8]) ann.post(encodeInputs(inputs.slice(0, count)), { unreliable: true });
-  await app.tick(MATCH, 20);
+  ann.steer(FIRE);
+  const { bullets } = frame(0)!.ships[0];
+  assert.equal(bullets.length, 1);
+  assert.deepEqual(ann.state!.ships[0].bullets, []);
 
-  const [ship] = seenBy(ann).ships;
-  const predicted = { ...ship, x: 300, vx: 0 };
-  for (const input of inputs) moveShip(predicted, input);
-  assert.deepEqual([ship.lastInput, ship.x], [9, Math.fround(predicted.x)]);
+  await tick();
+  assert.deepEqual(ann.state!.ships[0].bullets, bullets);
+
+  await tick(15); // Ann sends no more inputs
+  assert.deepEqual(ann.state!.ships[0].bullets, []);
 });
 
-test("a bullet hits a ship where the shooter has seen it", async (t) => {
-  const { app, ann, edit } = await startMatch(t);
-  await app.join(MATCH, "bob");
-  await edit((game) => {
-    game.tick = 100; // the shields are down
-    Object.assign(game.ships[0], { x: 500, y: 40 });
-    Object.assign(game.ships[1], { x: 560, y: 40, health: 1 });
-  });
-  await app.tick(MATCH);
+test("a bullet destroys a ship, which respawns", async (t) => {
+  const { ann, tick, edit, place, invite } = await startMatch(t);
+  await invite("bob");
+  await edit((game) => game.tick = 100); // the shields are down
+  await place(0, { x: 500, y: 40 });
+  await place(1, { x: 560, y: 40, health: 1 });
 
-  // Bob is far away by the time that Ann's shot arrives.
-  await edit((game) => game.ships[1].y = 1160);
-  await app.tick(MATCH, 2);
-  ann.post(encodeInputs([input(1, { fire: true, seenTick: 100 })]));
-  await app.tick(MATCH, 2);
+  ann.steer(FIRE);
+  ann.steer(FIRE);
+  await tick(2);
+  const [{ kills, bullets }, { health, killer }] = ann.state!.ships;
+  assert.deepEqual({ kills, bullets, health, killer }, { kills: 1, bullets: [], health: 0, killer: "ann" });
 
-  assert.equal(seenBy(ann).ships[0].kills, 1);
+  await tick(60);
+  assert.equal(ann.state!.ships[1].health, HEALTH);
 });
 
 test("a match goes on after a crash, and its result counts once", async (t) => {
-  const { app, ann, edit } = await startMatch(t);
-  await edit((game) => {
-    game.endTick = 5;
-    game.ships[0].kills = 3;
-  });
+  const { app, ann, tick, edit, place, awaitResult } = await startMatch(t);
+  await edit((game) => game.endTick = 5);
+  await place(0, { kills: 3 });
 
   await app.crash();
-  await app.tick(MATCH, 4);
-  const eve = await app.join("leaderboard", "eve");
-  await eve.next((rows: Uint8Array) => String(Buffer.from(rows)) !== "[]");
+  await tick(5);
+  await awaitResult();
 
   await app.crash();
-  await app.tick(MATCH);
-  assert.equal(seenBy(ann).over, true);
+  await tick();
+  assert.equal(ann.state!.over, true);
 
-  await app.fireAlarm(MATCH);
-  await ann.closed();
+  await app.fireAlarm("arena", ann.id);
   await app.awaitPosts();
-  assert.deepEqual(await app.do("leaderboard", (room) => room.data), [{ user: "ann", name: "ann", wins: 1, kills: 3, matches: 1 }]);
+  assert.equal(ann.status, "closed");
+  assert.deepEqual(await app.as("eve").leaderboard().joined, [{ user: "ann", name: "ann", wins: 1, kills: 3, matches: 1 }]);
 });
 
 test("players take the bots' seats, and a bot keeps the ship of one who leaves", async (t) => {
-  const { app, ann } = await startMatch(t);
-  const bob = await app.join(MATCH, "bob");
-  await bob.leave();
-  for (let i = 2; i < SEATS; i++) await app.join(MATCH, `player${i}`);
-  await app.tick(MATCH);
-  assert.deepEqual(seenBy(ann).ships.filter(({ bot }) => bot).map(({ name }) => name), ["bob"]);
+  const { ann, tick, invite } = await startMatch(t);
+  const bob = await invite("bob");
+  await bob.close();
+  for (let i = 2; i < SEATS; i++) await invite(`player${i}`);
+  await tick();
+  assert.deepEqual(ann.state!.ships.filter(({ bot }) => bot).map(({ name }) => name), ["bob"]);
 
-  await app.join(MATCH, "bob");
-  await assert.rejects(app.join(MATCH, "eve"), /full/);
+  await invite("bob");
+  await assert.rejects(invite("eve"), { code: "full" });
 });
 
-test("players leave no rooms behind: a deserted match is deleted, and there is one lobby and one leaderboard", async (t) => {
-  const { app, ann } = await startMatch(t);
-  for (const room of ["lobby:2", "leaderboard:2"]) await assert.rejects(app.join(room, "eve"), /only one/);
+test("players leave no rooms behind: a deserted match is deleted, and there is one leaderboard", async (t) => {
+  const { app, ann, invite } = await startMatch(t);
+  await assert.rejects(app.as("eve").leaderboard("2").joined, { code: "not-found" });
 
-  await ann.leave();
+  await app.fireAlarm("arena", ann.id);
+  assert.equal(ann.status, "connected");
+
+  await ann.close();
   await app.crash();
-  await app.fireAlarm(MATCH);
-  await app.fireAlarm(MATCH);
-  assert.equal(await app.do(MATCH, (room) => room.data.game.ships[0].id), "bot:0"); // the same name now opens a new match
+  await app.fireAlarm("arena", ann.id);
+  const eve = await invite("eve");
+  assert.equal(eve.state!.ships[0].id, "eve"); // the same ID now opens a new match
 });
 
-test("the quick match fills a match of the player's region, until its last quarter", async (t) => {
-  const { app, edit } = await startMatch(t);
-  await app.awaitPosts();
-  assert.match(await quickMatch(app, "far", "us"), /-us$/);
-  for (let i = 1; i < SEATS; i++) assert.equal(await quickMatch(app, `player${i}`, "eu"), MATCH);
+test("quick match fills a match in the player's region, until its last quarter", async (t) => {
+  const { app, ann, tick, edit, invite } = await startMatch(t);
+  const quickMatch = async (user: string, region?: string) => (await app.as(user, { region }).arena.match()).id;
+  assert.notEqual(await quickMatch("far", "us"), ann.id);
 
-  const second = await quickMatch(app, "bob", "eu");
-  assert.notEqual(second, MATCH);
+  await edit((game) => game.tick = game.endTick * 0.75 - 2);
+  await tick();
+  assert.equal(await quickMatch("bob"), ann.id);
 
-  // Invited friends take the seats that the lobby reserved.
-  for (let i = 1; i < SEATS; i++) await app.join(MATCH, `friend${i}`);
-  await app.awaitPosts();
-  assert.equal(await quickMatch(app, "player1", "eu"), second);
-
-  await edit((game) => game.tick = game.endTick * 0.75 - 1);
-  await app.tick(MATCH);
-  await app.awaitPosts();
-  assert.equal(await quickMatch(app, "ann", "eu"), second);
+  await tick();
+  assert.notEqual(await quickMatch("eve"), ann.id);
+  await assert.rejects(invite("friend"), { code: "closed" });
 });

@@ -1,6 +1,4 @@
-import { leaderboard } from "./leaderboard.ts";
-import { lobby } from "./lobby.ts";
-import { match } from "./match.ts";
+import { Arena } from "./arena.ts";
+import { Leaderboard } from "./leaderboard.ts";
 
-/** The handlers for each kind of room. The room name selects the kind: `lobby`, `leaderboard` or `match:ID`. */
-export const handlers = { kinds: { lobby, match, leaderboard } };
+export const rooms = { arena: Arena, leaderboard: Leaderboard };

@@ -1,10 +1,15 @@
-/** Increment this when open clients would be incompatible with the new backend. Their players are then asked to reload. */
-export const VERSION = "2";
+/** Increment this when the state or an input changes shape, and add `migrate` to both rooms. Open clients are then asked to reload. */
+export const VERSION = 1;
 
 export const TICK_RATE = 30;
 export const TICK_MS = 1000 / TICK_RATE;
 export const SEATS = 6;
 export const HEALTH = 4; // hits needed to destroy a ship
+
+/** A player's or bot's input for one tick. `x` and `y` give the thrust direction, and `aim` is in radians. */
+export type Steering = { x: number; y: number; aim: number; fire: boolean };
+
+export type Bullet = { id: number; x: number; y: number; aim: number; age: number };
 
 export type Ship = {
   id: string; // the player's user ID, or `bot:SEAT` if no player has flown the ship
@@ -16,25 +21,19 @@ export type Ship = {
 
   x: number; y: number;
   vx: number; vy: number;
-  aim: number; // in radians
-  health: number;
-  reload: number; // inputs left until the ship can fire again
-  spawnTick: number; // when the ship spawned, or will respawn
-  lastInput: number; // the sequence number of the last input applied
-};
-
-export type Bullet = {
-  id: number;
-  seat: number; // the shooter's seat
-  x: number; y: number;
   aim: number;
-  lag: number; // how many ticks the shooter's screen was behind the backend
-  age: number; // in ticks
+  health: number;
+  spawnTick: number; // when the ship spawned, or will respawn
+  inputTick: number; // when it last got an input
+
+  reload: number; // inputs left until the ship can fire again
+  shots: number; // how many it has fired, which gives each bullet its ID
+  bullets: readonly Bullet[]; // they are part of the ship, so that the client predicts them too
 };
 
-/** The state of a match, which is saved as JSON. */
-export type Game = { tick: number; endTick: number; over: boolean; ships: Ship[]; bullets: Bullet[] };
+export type Game = { tick: number; endTick: number; over: boolean; ships: readonly Ship[] };
 
+export const isTimeUp = (game: Game) => game.tick >= game.endTick;
 export const shipOf = (game: Game, user: string) => game.ships.find(({ id }) => id === user);
 
 /** Returns the ships ranked by kills, and the winner unless it is a draw. */
@@ -43,6 +42,3 @@ export function standings(game: Game) {
   const [first, second] = ships;
   return { ships, winner: first.kills > second.kills ? first : undefined };
 }
-
-/** Returns the region in a name of the form `match:ID-REGION`, or undefined for any other name. The region may be empty. */
-export const regionOf = (match: string) => match.match(/^match:[0-9a-f]{10}-([\w.-]{0,40})$/)?.[1];

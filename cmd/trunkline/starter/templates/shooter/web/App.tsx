@@ -1,8 +1,7 @@
-import { useState, useSyncExternalStore } from "react";
-import { regionOf } from "../server/state.ts";
+import { useEffect, useState, useSyncExternalStore } from "react";
 import { Leaderboard } from "./Leaderboard.tsx";
 import { Match } from "./Match.tsx";
-import { quickMatch } from "./network.ts";
+import { client, saveNickname } from "./connection.ts";
 import { COLORS, HULL } from "./shapes.ts";
 
 function onHashChange(notify: () => void) {
@@ -22,24 +21,31 @@ function Logo() {
 
 /** Shows the start screen, or the match in the URL once this tab has entered it. The URL doubles as the invite link. */
 export function App() {
-  const hash = useSyncExternalStore(onHashChange, () => location.hash.slice(1));
-  const match = regionOf(hash) === undefined ? "" : hash;
-
+  const match = useSyncExternalStore(onHashChange, () => /^#([\w-]{1,40})$/.exec(location.hash)?.[1]);
+  const [arena, setArena] = useState(() => match && match === sessionStorage.entered ? client.arena(match) : undefined); // after a reload
   const [nickname, setNickname] = useState<string>(localStorage.nickname ?? "");
-  const [entered, setEntered] = useState<string>(sessionStorage.entered); // a tab returns to its match after a reload
   const [search, setSearch] = useState({ busy: false, error: "" });
-  const name = nickname.trim() || "Pilot";
 
-  /** Saves the nickname, and enters the invited match or one from the lobby. Errors appear on the start screen. */
+  // Leave the match when the URL changes, as with the Back button.
+  useEffect(() => onHashChange(() => {
+    if (!arena || location.hash === `#${arena.id}`) return;
+    void arena.close();
+    setArena(undefined);
+  }), [arena]);
+
+  /** Saves the nickname, and enters the invited match or a quick match. Errors appear on the start screen. */
   async function enter(invitation?: string) {
     localStorage.nickname = nickname;
     setSearch({ busy: true, error: "" });
+    setArena(undefined);
 
     try {
-      const found = invitation || await quickMatch(name);
-      sessionStorage.entered = found;
-      location.hash = found;
-      setEntered(found);
+      await arena?.close();
+      await saveNickname(nickname.trim() || "Pilot");
+      const found = invitation ? client.arena(invitation) : await client.arena.match();
+      sessionStorage.entered = found.id;
+      location.hash = found.id;
+      setArena(found);
       setSearch({ busy: false, error: "" });
     } catch (error) {
       location.hash = "";
@@ -47,8 +53,7 @@ export function App() {
     }
   }
 
-  const isPlaying = match && match === entered && !search.busy;
-  if (isPlaying) return <Match key={match} match={match} nickname={name} playAgain={() => enter()} />;
+  if (arena) return <Match arena={arena} playAgain={() => enter()} />;
 
   const action = match ? "Join the match" : "Play";
   return <main className="screen start">

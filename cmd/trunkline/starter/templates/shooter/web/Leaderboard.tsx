@@ -1,15 +1,14 @@
-import { useRoom } from "@trunkline/client/react";
-import { useState } from "react";
+import { useRoom } from "@trunkline/rooms/react";
 import type { Row } from "../server/leaderboard.ts";
-import { options } from "./network.ts";
+import { client } from "./connection.ts";
 
-function Table({ rows, you }: { rows: Row[]; you?: string }) {
+function Table({ rows }: { rows: readonly Row[] }) {
   return <table aria-label="Leaderboard">
     <thead>
       <tr><th>Pilot</th><th>Wins</th><th>Kills</th><th>Matches</th></tr>
     </thead>
     <tbody>
-      {rows.map(({ user, name, wins, kills, matches }) => <tr key={user} className={user === you ? "you" : ""}>
+      {rows.map(({ user, name, wins, kills, matches }) => <tr key={user} className={user === client.user ? "you" : ""}>
         <td>{name}</td><td>{wins}</td><td>{kills}</td><td>{matches}</td>
       </tr>)}
     </tbody>
@@ -17,13 +16,12 @@ function Table({ rows, you }: { rows: Row[]; you?: string }) {
 }
 
 export function Leaderboard() {
-  const [rows, setRows] = useState<Row[]>();
-  const room = useRoom({ ...options, room: "leaderboard", onMessage: (message) => setRows(JSON.parse(String(message))) });
+  const { state: rows, error } = useRoom(client.leaderboard);
 
   function content() {
-    if (!rows) return <p>{room.why?.reason || "Connecting…"}</p>;
+    if (!rows) return <p>{error?.message ?? "Connecting…"}</p>;
     if (rows.length === 0) return <p>Nobody is here yet. Finish a match to be the first.</p>;
-    return <Table rows={rows} you={room.user} />;
+    return <Table rows={rows} />;
   }
 
   return <aside className="card">

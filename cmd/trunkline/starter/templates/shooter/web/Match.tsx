@@ -1,14 +1,17 @@
-import { useEffect, useRef, useState } from "react";
+import { isRefusal, networkOf } from "@trunkline/rooms/play";
+import { useEffect, useReducer, useRef, useState } from "react";
 import { type Game, HEALTH, type Ship, TICK_RATE, shipOf, standings } from "../server/state.ts";
 import { Leaderboard } from "./Leaderboard.tsx";
-import { type View, play } from "./play.ts";
+import { type ArenaHandle, client } from "./connection.ts";
+import { play } from "./play.ts";
 import { COLORS } from "./shapes.ts";
+import { explainWait } from "./waiting.ts";
 
-type Props = { game: Game; user: string };
+type Props = { game: Game };
 
-function Scores({ game, user }: Props) {
+function Scores({ game }: Props) {
   function classOf({ id, bot }: Ship) {
-    if (id === user) return "you";
+    if (id === client.user) return "you";
     return bot ? "bot" : "";
   }
 
@@ -42,63 +45,70 @@ function Invite() {
 }
 
 /** The HUD: scores, clock, health, the current transport and an invite button. */
-function Hud({ game, user, transport }: Props & { transport?: string }) {
+function Hud({ game, transport }: Props & { transport: string }) {
   const seconds = Math.ceil((game.endTick - game.tick) / TICK_RATE);
   const clock = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 
   return <header>
-    <Scores game={game} user={user} />
+    <Scores game={game} />
     <div>
       <time role="timer" className={seconds <= 10 ? "urgent" : ""}>{clock}</time>
-      <meter aria-label="Health" max={HEALTH} value={shipOf(game, user)?.health ?? 0} />
+      <meter aria-label="Health" max={HEALTH} value={shipOf(game, client.user)?.health ?? 0} />
       <small aria-label="Transport">{transport}</small>
     </div>
     <Invite />
   </header>;
 }
 
-function Result({ game, user, playAgain }: Props & { playAgain: () => void }) {
+function Result({ game, playAgain }: Props & { playAgain: () => void }) {
   function title() {
     const { winner } = standings(game);
     if (!winner) return "A draw";
-    return winner.id === user ? "You win" : `${winner.name} wins`;
+    return winner.id === client.user ? "You win" : `${winner.name} wins`;
   }
 
   return <section className="screen result" aria-label="Result">
     <h2>{title()}</h2>
-    <div className="card"><h3>Kills in this match</h3><Scores game={game} user={user} /></div>
+    <div className="card"><h3>Kills in this match</h3><Scores game={game} /></div>
     <Leaderboard />
     <nav><button className="primary" onClick={playAgain}>Play again</button><a href="#">Menu</a></nav>
   </section>;
 }
 
-export function Match({ match, nickname, playAgain }: { match: string; nickname: string; playAgain: () => void }) {
-  const canvas = useRef<HTMLCanvasElement>(null);
-  const [view, show] = useState<View>({ user: "", notice: "Connecting…", closed: false });
-  const [unreliable, setUnreliable] = useState(true); // try WebTransport, and fall back if joining is slow
+/** Returns why the player cannot play on, or undefined if they can. */
+function explainEnd({ status, error }: ArenaHandle) {
+  if (status === "outdated") return "The game was updated. Reload the page";
+  if (status !== "closed") return undefined;
+  if (!isRefusal(error)) return error?.message ?? "The match has ended";
+  return { full: "This match is full", closed: "This match is almost over" }[error.code] ?? "The match has ended";
+}
 
-  useEffect(() => {
-    const onSlow = () => setUnreliable(false);
-    return play(canvas.current!, { match, nickname, unreliable }, show, onSlow);
-    // oxlint-disable-next-line react/exhaustive-deps -- a hot reload replaces `play`, and StrictMode would keep the old one running
-  }, [match, nickname, unreliable, play]);
+export function Match({ arena, playAgain }: { arena: ArenaHandle; playAgain: () => void }) {
+  const canvas = useRef<HTMLCanvasElement>(null);
+  const [, rerender] = useReducer((count) => count + 1, 0);
+
+  useEffect(() => arena.subscribe(() => rerender()), [arena]);
+  // oxlint-disable-next-line react/exhaustive-deps -- a hot reload replaces `play`, and StrictMode would keep the old one running
+  useEffect(() => play(canvas.current!, arena), [arena, play]);
 
   function overlay() {
-    const { game, user, transport, notice, closed } = view;
-    if (game?.over) return <Result game={game} user={user} playAgain={playAgain} />;
+    const { state: game, status, waiting } = arena;
+    if (game?.over) return <Result game={game} playAgain={playAgain} />;
 
-    if (closed) {
+    const end = explainEnd(arena);
+    if (end) {
       return <section className="screen result">
-        <h2 role="alert">{notice}</h2>
+        <h2 role="alert">{end}</h2>
         <nav><button className="primary" onClick={playAgain}>Find another match</button><a href="#">Menu</a></nav>
       </section>;
     }
+    if (!game) return <p role="status">{explainWait(waiting) ?? "Connecting…"}</p>;
 
-    const ship = game && shipOf(game, user);
-    const destroyed = ship?.health === 0 && `Destroyed by ${ship.killer}`;
+    const ship = shipOf(game, client.user);
+    const notice = explainWait(waiting) ?? (status === "reconnecting" && "Waiting for the server…");
     return <>
-      {game && <Hud game={game} user={user} transport={transport} />}
-      <p role="status">{notice || destroyed}</p>
+      <Hud game={game} transport={networkOf(arena).transport} />
+      <p role="status">{notice || ship?.health === 0 && `Destroyed by ${ship.killer}`}</p>
     </>;
   }
 

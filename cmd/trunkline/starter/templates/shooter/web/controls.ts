@@ -1,4 +1,5 @@
 import type { Point } from "../server/physics.ts";
+import { type Steering, TICK_MS } from "../server/state.ts";
 
 /** A virtual stick: where the finger touched down, and its offset from there, with a length of at most 1. */
 export type Stick = { pointer: number; origin: Point; pull: Point };
@@ -9,7 +10,8 @@ export class Controls {
   sticks: { left?: Stick; right?: Stick } = {};
   #keys = new Set<string>();
   #mouse?: Point & { down: boolean };
-  #clicked = false; // a click may begin and end between two ticks
+  #clicked = false;
+  #firesUntil = 0;
   #aim = 0;
   #listening = new AbortController();
 
@@ -29,8 +31,8 @@ export class Controls {
     this.#listening.abort();
   }
 
-  /** Returns the player's thrust, aim and fire for this tick. `ship` is their ship's screen position. */
-  read(ship: Point) {
+  /** Returns the player's thrust, aim and fire for this frame. `ship` is their ship's screen position. */
+  read(ship: Point, now: number): Steering {
     const { left, right } = this.sticks;
     const held = (...codes: string[]) => Number(codes.some((code) => this.#keys.has(code)));
     const x = left?.pull.x ?? held("KeyD", "ArrowRight") - held("KeyA", "ArrowLeft");
@@ -43,8 +45,11 @@ export class Controls {
     else if (this.#mouse) toward = { x: this.#mouse.x - ship.x, y: this.#mouse.y - ship.y };
     if (toward.x || toward.y) this.#aim = Math.atan2(toward.y, toward.x); // with no direction, keep the last aim
 
-    const fire = stickAims || this.#clicked || Boolean(this.#mouse?.down || held("Space"));
+    // Not every frame sends an input, so hold a short click until one has.
+    if (this.#clicked) this.#firesUntil = now + 2 * TICK_MS;
     this.#clicked = false;
+
+    const fire = stickAims || now < this.#firesUntil || Boolean(this.#mouse?.down || held("Space"));
     return { x, y, aim: this.#aim, fire };
   }
 

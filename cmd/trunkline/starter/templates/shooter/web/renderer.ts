@@ -13,7 +13,7 @@ const SHAKE_MS = 250;
 const touchScreen = matchMedia("(pointer: coarse)");
 const reducedMotion = matchMedia("(prefers-reduced-motion)");
 
-/** Draws snapshots with a camera that follows the player, and adds hit effects. */
+/** Draws the game with a camera that follows the player, and adds hit effects. */
 export class Renderer {
   /** Where the player's ship is on the screen. */
   ownShip: Point = { x: 0, y: 0 };
@@ -27,11 +27,11 @@ export class Renderer {
     this.#pen = canvas.getContext("2d", { alpha: false })!;
   }
 
-  /** Draws the world, arrows to off-screen ships, hit effects and any touch sticks. `ms` is the time since the last frame. */
-  draw(game: Game, user: string, sticks: Controls["sticks"], ms: number) {
+  /** Draws the world, arrows to off-screen ships, hit effects and any touch sticks. */
+  draw(game: Game, user: string, sticks: Controls["sticks"], now: number) {
     const pen = this.#pen;
     const { width, height } = this.#clear();
-    this.#now += ms;
+    this.#now = now;
     this.#noticeHits(game);
 
     // A hit on the player's own ship shakes the camera and tints the screen. `pain` then fades from 1 to 0.
@@ -63,7 +63,9 @@ export class Renderer {
   #drawWorld(game: Game, user: string) {
     const pen = this.#pen;
     drawArena(pen);
-    for (const bullet of game.bullets) drawBullet(pen, bullet, COLORS[bullet.seat]);
+    for (const { bullets, seat } of game.ships) {
+      for (const bullet of bullets) drawBullet(pen, bullet, COLORS[seat]);
+    }
 
     for (const ship of game.ships) {
       const flashes = this.#sinceHit(ship.id) < FLASH_MS;

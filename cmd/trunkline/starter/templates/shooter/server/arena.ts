@@ -1,0 +1,65 @@
+import { RealtimeRoom, input, seats } from "@trunkline/rooms";
+import { z } from "zod";
+import { Leaderboard } from "./leaderboard.ts";
+import { applyInput, newGame, step, takeSeat } from "./rules.ts";
+import { SEATS, TICK_MS, VERSION, isTimeUp, shipOf, standings } from "./state.ts";
+
+const Axis = z.number().min(-1).max(1);
+const Steering = z.object({ x: Axis, y: Axis, aim: z.number().min(-Math.PI).max(Math.PI), fire: z.boolean() });
+
+/** How long a finished or empty match is kept. */
+const LINGER_MS = 15_000;
+
+/** One match. */
+export class Arena extends RealtimeRoom {
+  version = VERSION;
+  tickEvery = TICK_MS;
+  inputsPerPacket = 1; // twice the packets, but shots reach the backend a tick sooner
+  decimals = { x: 1, y: 1, vx: 2, vy: 2, aim: 3 };
+  seats = seats(SEATS);
+  state = newGame(Number(process.env.MATCH_SECONDS) || 120);
+
+  view() {
+    return this.state;
+  }
+
+  join() {
+    if (isTimeUp(this.state)) return;
+    const name = [...this.userName].slice(0, 16).join(""); // slice by code point, to avoid splitting a character
+    takeSeat(this.state, this.user, name);
+    this.alarmAt = Date.now() + LINGER_MS;
+  }
+
+  leave() {
+    if (isTimeUp(this.state)) return; // a player who leaves now still counts in the result
+    shipOf(this.state, this.user)!.bot = true;
+    this.alarmAt = Date.now() + LINGER_MS;
+  }
+
+  steer = input(Steering, (steering) => {
+    if (!isTimeUp(this.state)) applyInput(this.state, shipOf(this.state, this.user)!, steering);
+  });
+
+  tick() {
+    const game = this.state;
+    if (isTimeUp(game)) return;
+    step(game);
+
+    if (game.tick >= game.endTick * 0.75 && this.seats.isOpen) this.seats.close();
+    if (isTimeUp(game)) this.alarmAt = Date.now(); // the alarm runs after a commit, so no crash can change the result
+  }
+
+  alarm() {
+    const game = this.state;
+    if (isTimeUp(game) && !game.over) this.#finish();
+    else if (game.over || this.online.length === 0) return this.delete();
+    this.alarmAt = Date.now() + LINGER_MS;
+  }
+
+  #finish() {
+    const { ships, winner } = standings(this.state);
+    const players = ships.filter(({ bot }) => !bot);
+    this.post(Leaderboard).add(players.map(({ id, name, kills }) => ({ user: id, name, kills, won: id === winner?.id })));
+    this.state.over = true;
+  }
+}
