@@ -147,6 +147,22 @@ test("a small correction fades in, and a teleport shows without a glide", async 
   assert.ok(places.every((place) => place < 1000 || place >= 9000) && places.at(-1) > 9000 && places.at(-2) === 9000);
 });
 
+test("an own entity with many moving parts still teleports without a glide", async (t) => {
+  const fly = (player, speed) => [player, ...player.shots].forEach((part) => walk(part, speed));
+  class Shooter extends Field {
+    join() { this.state.players[this.user] = { x: 0, shots: upTo(9).map((id) => ({ id, x: 0 })) }; }
+    walk = input(z.number(), (speed) => fly(this.state.players[this.user], speed));
+  }
+  const world = new World(t, Shooter), ann = await world.join("ann");
+  const frame = smooth(ann, { interpolate: ["x"], own: (view) => view.players.ann, predict: { walk: fly } });
+  await render(frame, 500, () => ({ walk: 10 }));
+  await render(frame, 500);
+  const { x, shots } = world.state.players.ann;
+  void ann.edit({ players: { ann: { x: x + 300, shots } } });
+  const places = (await render(frame, 1000)).map(({ players }) => players.ann.x - x);
+  assert.deepEqual([...new Set(places)], [0, 300]);
+});
+
 test("entities in a list are followed by ID while others spawn and vanish", async (t) => {
   class Guns extends Field {
     tick() {

@@ -36,14 +36,16 @@ export class Blender {
     this.#angles = angles;
   }
 
-  /** Returns how far the interpolated fields of two entities are apart, at any depth. @param {any} a @param {any} b @returns {number} */
+  /** Returns the largest difference between two entities' interpolated fields, at any depth. @param {any} a @param {any} b @returns {number} */
   distance(a, b, isLinear = false) {
     if (a === b) return 0;
     if (typeof a === "number" && typeof b === "number") return isLinear ? Math.abs(b - a) : 0;
     if (!isObject(a) || !isObject(b)) return 0;
-    let sum = 0;
-    for (const key of Object.keys(a)) sum += this.distance(a[key], counterpart(a, key, b), Array.isArray(a) ? isLinear : this.#linear.includes(key));
-    return sum;
+    let largest = 0;
+    for (const key of Object.keys(a)) {
+      largest = Math.max(largest, this.distance(a[key], counterpart(a, key, b), Array.isArray(a) ? isLinear : this.#linear.includes(key)));
+    }
+    return largest;
   }
 
   /**
@@ -80,7 +82,7 @@ export class Blender {
     });
   }
 
-  /** Like `distance`, for an entity's own fields. @param {any} a @param {any} b @param {string} field */
+  /** Sums the changes of an entity's own interpolated fields. @param {any} a @param {any} b @param {string} field */
   #stepOf(a, b, field) {
     const keys = !Array.isArray(a) ? this.#linear : this.#linear.includes(field) ? a.keys() : [];
     let sum = 0;
