@@ -59,7 +59,7 @@ bench-world: build-bench $(JS_TOOLS) test/postgres/node_modules/.package-lock.js
 	bin/trunkline-bench world $(WORLD)
 
 bench-shooter: build ## measure the shooter in Chromium over a WebSocket and over WebTransport, with packet loss (needs root)
-	@$(WITH_BINARY) go test -tags e2e ./test/browser -run '^$$' -bench Shooter -benchtime 1x
+	@$(WITH_BINARY) go test -tags e2e ./test/browser -run '^$$' -bench Shooter -benchtime 1x $(SHOOTER)
 
 bench-scan: build test/postgres/node_modules/.package-lock.json ## measure the scan of 10,000 and 100,000 stored rooms (installs PostgreSQL): make bench-scan SCAN=postgres
 	@$(INSTALL_POSTGRES)

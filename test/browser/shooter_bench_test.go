@@ -4,6 +4,7 @@ package browser
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -18,9 +19,10 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+var shooterPhase = flag.Duration("shooter-phase", 40*time.Second, "how long BenchmarkShooter measures each loss rate")
+
 const (
 	shooterOneWay = 40 * time.Millisecond
-	shooterPhase  = 40 * time.Second
 	// shooterLate is the delay beyond shooterOneWay, in milliseconds, above which a message counts as late.
 	shooterLate = 50
 )
@@ -47,8 +49,8 @@ func BenchmarkShooter(b *testing.B) {
 	for _, loss := range []int{0, 2, 5} {
 		setLoss(loss)
 		from := time.Now().Add(time.Second)
-		phase := period{from.UnixMilli(), from.Add(shooterPhase).UnixMilli()}
-		time.Sleep(shooterPhase + 3*time.Second) // the measured time, and that for the last messages to arrive
+		phase := period{from.UnixMilli(), from.Add(*shooterPhase).UnixMilli()}
+		time.Sleep(*shooterPhase + 3*time.Second) // the measured time, and that for the last messages to arrive
 		for _, transport := range transports {
 			var page struct{ States, Inputs, Freezes times }
 			probe := players[transport].WaitUntil(fmt.Sprintf("%s === %q && JSON.stringify(probe)", harness.ShooterTransport, transport))

@@ -30,21 +30,26 @@ const countDatagrams = `
 		}
 	};`
 
-// dropUDP is a script that leads WebTransport to a silent address. It notes whether the page has closed a session before that has failed.
-const dropUDP = `
-	globalThis.WebTransport = class extends WebTransport {
-		#failed = false;
-		constructor(_, options) {
-			super("https://%s", options);
-			this.ready.catch(() => this.#failed = true);
-		}
-		close() {
-			globalThis.gaveUpEarly = !this.#failed;
-			super.close();
+// countSockets is a script that keeps a page's WebSockets to the node.
+const countSockets = `
+	globalThis.sockets = [];
+	globalThis.WebSocket = class extends WebSocket {
+		constructor(url, ...values) {
+			super(url, ...values);
+			if (String(url).includes("/node/")) sockets.push(this);
 		}
 	};`
 
-func TestShooterIsPlayedThroughACrashOverWebTransportAndWithoutUDP(t *testing.T) {
+// dropUDP is a script that leads WebTransport to a silent address. It notes whether the player is in the match when that fails.
+const dropUDP = `
+	globalThis.WebTransport = class extends WebTransport {
+		constructor(_, options) {
+			super("https://%s", options);
+			this.ready.catch(() => globalThis.joinedEarly ??= Boolean(document.querySelector("table[aria-label=Scores] .you")));
+		}
+	};`
+
+func TestShooterIsPlayedThroughACrashAndARestartOverWebTransportAndWithoutUDP(t *testing.T) {
 	project := &starterProject{t: t, dir: newShooter(t), ip: harness.NewIP()}
 	copyTestdata(t, "shooter.test.js", project.dir)
 	project.run("node", "--import", "tsx", "shooter.test.js")
@@ -55,28 +60,54 @@ func TestShooterIsPlayedThroughACrashOverWebTransportAndWithoutUDP(t *testing.T)
 	harness.Check(t, err)
 	defer silent.Close()
 
+	project.lastPrinted(`(trunkline: attached)`) // an earlier page would warn that there is no backend
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
 	ann, bob := openShooter(t, browser, url), openShooter(t, browser, url)
-	ann.Prepare(countDatagrams)
+	ann.Prepare(countDatagrams + countSockets)
 	ann.EnterOver("Ann", "webtransport")
+	ann.WaitUntil(`sockets.length > 0 && sockets.every(({ readyState }) => readyState === WebSocket.CLOSED)`) // the upgrade leaves none open
 	bob.Prepare(fmt.Sprintf(dropUDP, silent.LocalAddr()))
-	bob.Enter("Bob", harness.ShooterTransport+` === "websocket" && globalThis.gaveUpEarly`)
+	bob.Enter("Bob", harness.ShooterTransport+` === "websocket" && globalThis.joinedEarly`)
 	for _, player := range []harness.ShooterWindow{ann, bob} {
 		player.WaitUntil(`$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 2`)
 		watchConfirmedShip(player)
 		fly(player, "KeyA", 180)
 	}
 
-	before := ann.WaitUntil(`JSON.stringify(counts)`)
-	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGKILL))
-	fly(ann, "KeyS", 90)
-	fly(bob, "KeyS", 90)
-	ann.WaitUntil(`(({ sessions, sent, received }) =>
-		counts.sessions === sessions && counts.sent > sent + 30 && counts.received > received + 30)(` + before + `)`)
+	crash := func() {
+		pid := project.backendPID()
+		harness.Check(t, syscall.Kill(pid, syscall.SIGKILL))
+		harness.WaitFor(t, "the next backend", func() bool { return project.backendPID() != pid })
+	}
+	playOn := func(key string, degrees int) {
+		before := ann.WaitUntil(`JSON.stringify(counts)`)
+		fly(ann, key, degrees)
+		fly(bob, key, degrees)
+		ann.WaitUntil(`(({ sent, received }) => counts.sent > sent + 30 && counts.received > received + 30)(` + before + `)`)
+		ann.WaitUntil(`counts.sessions === 1 && ` + harness.ShooterTransport + ` === "webtransport"`)
+	}
+	crash()
+	playOn("KeyS", 90)
+	project.edit("server/arena.ts", "step(game);", `step(game); for (const ship of game.ships) if (ship.bot) ship.name = "Edited";`)
+	ann.WaitText("table[aria-label=Scores] .bot", "Edited")
+	playOn("KeyW", -90)
 
 	// A hot reload runs the new game loop, and the player keeps a ship.
-	project.replace("web/play.ts", "own.reconcile(ship);", "own.reconcile(ship); globalThis.editedShip = ship;")
+	project.replace("web/play.ts", "if (game) renderer", "globalThis.editedShip = game && shipOf(game, client.user); if (game) renderer")
 	ann.WaitUntil(`globalThis.editedShip?.bot === false && globalThis.confirmed`)
+
+	// A reload returns to the match, and its address is an invitation.
+	harness.StarterWindow(ann).Reload()
+	ann.WaitText("table[aria-label=Scores] .you", "Ann")
+	invitation := ann.WaitUntil(`location.href`)
+	eve := openShooter(t, browser, invitation)
+	eve.WaitText("p", "You are invited")
+	eve.Enter("Eve", `$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 3`)
+	eve.WaitUntil(`(location.hash = "", true)`)
+	ann.WaitUntil(`$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 2`)
+	for _, player := range []harness.ShooterWindow{ann, bob, eve} { // an open page would warn that its node is gone
+		player.Call("Page.navigate", harness.Params{"url": "about:blank"}, nil)
+	}
 	project.interruptDev()
 }
 
@@ -114,12 +145,9 @@ func openShooter(t testing.TB, browser *harness.Browser, url string) harness.Sho
 
 // watchConfirmedShip keeps the player's ship, as the backend has last sent it, in the global variable `confirmed`.
 func watchConfirmedShip(player harness.ShooterWindow) {
-	player.WaitUntil(`import("/web/prediction.ts").then(({ Prediction: { prototype } }) => {
-		const { reconcile } = prototype;
-		prototype.reconcile = function (ship) {
-			globalThis.confirmed = ship;
-			reconcile.call(this, ship);
-		};
+	player.WaitUntil(`import("/web/connection.ts").then(({ client }) => {
+		const arena = client.arena(location.hash.slice(1));
+		arena.subscribe(() => globalThis.confirmed = arena.state.ships.find(({ id }) => id === client.user));
 	})`)
 }
 

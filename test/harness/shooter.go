@@ -8,20 +8,12 @@ type ShooterWindow struct{ *Tab }
 // ShooterTransport is an expression for the transport that the shooter's page shows.
 const ShooterTransport = `$("[aria-label=Transport]").textContent`
 
-// Enter joins a quick match, and holds the key that fires. The page gives up on WebTransport if its join is slow, as it can be on a busy
-// machine. So Enter reloads the page until the expression isWanted is true after a join.
+// Enter joins a quick match, waits until the expression isWanted is true, and holds the key that fires.
 func (w ShooterWindow) Enter(name, isWanted string) {
 	w.t.Helper()
 	w.Submit("input[name=nickname]", name)
-	Retry(w.t, Timeout, func() error {
-		w.WaitText("table[aria-label=Scores] .you", name)
-		if w.WaitUntil("String(Boolean("+isWanted+"))") == "true" {
-			return nil
-		}
-		err := fmt.Errorf("%s has joined over %s, want %s", name, w.WaitUntil(ShooterTransport), isWanted)
-		StarterWindow(w).Reload()
-		return err
-	})
+	w.WaitText("table[aria-label=Scores] .you", name)
+	w.WaitUntil(isWanted)
 	w.Call("Input.dispatchKeyEvent", Params{"type": "keyDown", "key": " ", "code": "Space"}, nil)
 }
 

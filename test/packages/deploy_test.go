@@ -154,12 +154,12 @@ func checkPage(host *server) string {
 
 // changeShooter makes the second release end a running match within seconds. Until then, the match outlasts any delay of the test.
 func changeShooter(game project) {
-	const anchor = "    room.every("
-	match := game.read("server/match.ts")
+	const anchor = "    step(game);"
+	match := game.read("server/arena.ts")
 	if !strings.Contains(match, anchor) {
-		game.t.Fatalf("server/match.ts lacks %q", anchor)
+		game.t.Fatalf("server/arena.ts lacks %q", anchor)
 	}
-	game.write("server/match.ts", strings.Replace(match, anchor, "game.endTick = Math.min(game.endTick, game.tick + 60);\n"+anchor, 1))
+	game.write("server/arena.ts", strings.Replace(match, anchor, "game.endTick = Math.min(game.endTick, game.tick + 60);\n"+anchor, 1))
 	game.write("web/main.tsx", game.read("web/main.tsx")+`document.title = "Second release";`)
 }
 

@@ -23,17 +23,19 @@ type releases struct {
 // withFlags adds flags to the last of some commands.
 func withFlags(commands, flags string) string { return strings.TrimSpace(commands) + " " + flags }
 
-// variant returns the commands that deploy the first build with another title, and with a statement in front of the match's game loop.
+// variant returns the commands that deploy the first build with another title, and with a statement that runs before a match is loaded.
 func (r releases) variant(statement string) string {
 	r.game.t.Helper()
 	r.game.run("mv dist ../second; cp -r ../first dist; echo '<!-- a variant -->' >>dist/web/index.html")
 	code := r.game.read("dist/server/main.js")
-	loop := regexp.MustCompile(`room\.every\(\w+, \(elapsed\) => tick`).FindString(code)
-	if loop == "" {
-		r.game.t.Fatal("the build lacks the match's game loop")
+	const load = "load: (room) => whileLoading(" // the handler of every typed room
+	if strings.Count(code, load) != 1 {
+		r.game.t.Fatalf("the build must have %q once", load)
 	}
-	code = strings.Replace(code, loop, statement+";\n"+loop, 1)
-	code = regexp.MustCompile(`load\(room\) \{(\s*if \(regionOf)`).ReplaceAllString(code, "async load(room) {$1")
+	before := `if (room.name.startsWith("arena:")) { const { saved } = room; ` + statement + "; }"
+	code = regexp.MustCompile(regexp.QuoteMeta(load)+`.*\)`).ReplaceAllStringFunc(code, func(handler string) string {
+		return fmt.Sprintf("async load(room) { %s return (%s)(room); }", before, strings.TrimPrefix(handler, "load: "))
+	})
 	r.game.write("dist/server/main.js", code)
 	return fmt.Sprintf("trap 'rm -r dist; mv ../second dist' EXIT\n%s", withFlags(r.commands, "--watch 1s"))
 }
@@ -49,7 +51,7 @@ func (r releases) deployBad(statement, handler string) {
 	t.Helper()
 	service, kept := r.host.backendService(), r.host.run("ls /opt/game/releases")
 	out, err := r.game.command("sh", "-eu", "-c", r.variant(statement)).CombinedOutput()
-	named := regexp.MustCompile(`handler "` + handler + `"\)? of room "match:`)
+	named := regexp.MustCompile(`handler "` + handler + `"\)? of room "arena:`)
 	if fmt.Sprint(err) != "exit status 1" || !named.Match(out) || !strings.Contains(string(out), "Error: a bad release") {
 		t.Errorf("got %v, want status 1 with the handler %s, its room and its error:\n%s", err, handler, out)
 	}
@@ -112,13 +114,13 @@ func (r releases) deployBadWithoutBackend() {
 
 func (r releases) storeBrokenRoom() {
 	t := r.game.t
-	const name = "match:0000000000-"
+	const name = "arena:broken"
 	id, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), name)
 	harness.Check(t, err)
 	dir := t.TempDir()
 	w, _, err := store.Open(t.Context(), store.Dir(dir), id, 1)
 	harness.Check(t, err)
-	harness.Check(t, w.Commit(t.Context(), store.State{Content: []byte("no JSON"), Name: name, Kind: "match"}))
+	harness.Check(t, w.Commit(t.Context(), store.State{Content: []byte("no JSON"), Name: name, Kind: "arena"}))
 	r.game.run(fmt.Sprintf("scp -r %q/room-%v root@%s:", dir, id, serverName))
 	r.host.run("chown -R --reference /var/lib/private/game /root/room-*; mv /root/room-* /var/lib/private/game")
 }

@@ -1,7 +1,8 @@
 // BenchmarkShooter builds this into the shooter's backend. It prints when each state leaves, and when each input first arrives.
-import { match } from "./server/match.ts";
+import { InputQueue } from "./vendor/rooms/server/realtime/inputs.js";
+import { FrameStream } from "./vendor/rooms/server/realtime/frame-stream.js";
 
-const { load, message } = match, printed = new Set();
+const { send } = FrameStream.prototype, { receive } = InputQueue.prototype, printed = new Set();
 
 function print(stream, number) {
   const event = `${stream} ${number}`;
@@ -9,17 +10,12 @@ function print(stream, number) {
   printed.add(event);
 }
 
-match.load = (room) => {
-  const broadcast = room.broadcast.bind(room);
-  room.broadcast = (data, options) => {
-    if (options?.unreliable) print("states", room.data.game.tick);
-    return broadcast(data, options);
-  };
-  return load(room);
+FrameStream.prototype.send = function (session, view, ...others) {
+  print("states", view.tick);
+  return send.call(this, session, view, ...others);
 };
 
-match.message = (room, session, bytes) => {
-  const fields = new Int32Array(Uint8Array.from(bytes).buffer);
-  for (let i = 0; i < fields.length; i += 6) print(session.name, fields[i]); // an input has six fields, and the first is its number
-  return message(room, session, bytes);
+InputQueue.prototype.receive = function (header, reader, session) {
+  receive.call(this, header, reader, session);
+  for (const { number } of this.waiting) print(session.name, number);
 };

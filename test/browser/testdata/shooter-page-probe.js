@@ -1,26 +1,25 @@
 // BenchmarkShooter builds this into the shooter's page. The global variable `probe` has the times of its events.
-import { Interpolation } from "./web/interpolation.ts";
-import { Prediction } from "./web/prediction.ts";
+import { InputSender } from "./vendor/rooms/page/realtime/input-sender.js";
+import { Playback } from "./vendor/rooms/page/realtime/playback.js";
 
 const probe = globalThis.probe = { states: {}, inputs: {}, freezes: {} };
-const { add, advance } = Interpolation.prototype, { step } = Prediction.prototype;
+const { add, advance } = Playback.prototype, { add: addInput } = InputSender.prototype;
 let newest = 0;
 
-Interpolation.prototype.add = function (snapshot) {
-  newest = snapshot.tick;
+Playback.prototype.add = function (timed, ...others) {
+  newest = timed.view.tick;
   probe.states[newest] ??= Date.now();
-  add.call(this, snapshot);
+  add.call(this, timed, ...others);
 };
 
 // The other ships stand still from the frame that shows the newest state until the next state arrives.
-Interpolation.prototype.advance = function (ms) {
-  const seen = advance.call(this, ms);
-  if (seen.tick === newest) probe.freezes[newest] ??= Date.now();
-  return seen;
+Playback.prototype.advance = function (...values) {
+  const shown = advance.apply(this, values);
+  if (shown.view.tick === newest) probe.freezes[newest] ??= Date.now();
+  return shown;
 };
 
-Prediction.prototype.step = function (...values) {
-  const message = step.apply(this, values);
-  probe.inputs[message.at(-6)] ??= Date.now(); // an input has six fields, and the first is its number
-  return message;
+InputSender.prototype.add = function (values) {
+  addInput.call(this, values);
+  probe.inputs[this.pending.at(-1).number] = Date.now();
 };

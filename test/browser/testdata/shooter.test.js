@@ -1,93 +1,59 @@
-// Runs in a shooter's folder, for the losses and the orders of events that two windows cannot force.
+// Runs in a shooter's folder, for what two windows cannot force. sdk/js/test/rooms/realtime-network.test.js covers loss and reordering.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startApp } from "@trunkline/backend/testing";
-import { InputQueue, MAX_BURST } from "./server/input.ts";
-import { BULLET_TICKS } from "./server/physics.ts";
-import { handlers } from "./server/rooms.ts";
+import { smooth } from "@trunkline/rooms/play";
+import { startGame } from "@trunkline/rooms/testing";
+import { Arena } from "./server/arena.ts";
+import { steer } from "./server/physics.ts";
+import { rooms } from "./server/rooms.ts";
 import { newGame, step, takeSeat } from "./server/rules.ts";
-import { SEATS, TICK_MS, TICK_RATE } from "./server/state.ts";
-import { decodeGame, encodeMotion, isMotion } from "./server/updates.ts";
-import { Interpolation } from "./web/interpolation.ts";
-import { Prediction } from "./web/prediction.ts";
+import { SEATS, TICK_RATE } from "./server/state.ts";
+import { Writer } from "./vendor/rooms/shared/realtime/bytes.js";
+import { DeltaCodec } from "./vendor/rooms/shared/realtime/delta.js";
 
-const MATCH = "match:0000000001-eu", DATAGRAM = 1000;
-const RIGHT = { x: 1, y: 0, aim: 0, fire: false };
-const bytesOf = (array) => new Uint8Array(array.buffer);
+const DATAGRAM = 1000, FRAME_HEADER = 20;
 
-/** Returns a snapshot with one ship and one bullet, which have moved by a fixed distance in each tick. */
-const snapshot = (tick) => ({ tick, ships: [{ id: "bob", x: tick * 9, y: 0, aim: 0 }], bullets: [{ id: 1, x: tick * 26, y: 0, aim: 0 }] });
-
-/** Gives each of the ticks that `arrives` to an interpolation, and returns what it shows in each. */
-function watch(others, from, to, arrives = () => true) {
-  const shown = [];
-  for (let tick = from; tick < to; tick++) {
-    if (arrives(tick)) others.add(snapshot(tick));
-    shown.push(others.advance(TICK_MS));
+test("the prediction of a ship and its bullets needs no correction beyond the rounding of views", async (t) => {
+  const app = await startGame(t, rooms, { timeout: 20_000 }), ann = await app.as("ann").arena.match();
+  const frame = smooth(ann, { own: ({ ships }) => ships[0], predict: { steer } });
+  const placesOf = (ship) => [ship, ...ship.bullets].flatMap(({ x, y }) => [x, y]);
+  frame(0);
+  for (let round = 0; round < 3; round++) {
+    for (let i = 0; i < 6; i++) ann.steer({ x: 0.7, y: -0.3, aim: 0.01 * i, fire: true });
+    const predicted = placesOf(frame(0).ships[0]);
+    await app.tick("arena", ann.id, 6);
+    const confirmed = placesOf(ann.state.ships[0]);
+    assert.ok(confirmed.length > 2 && confirmed.length === predicted.length);
+    confirmed.forEach((place, i) => assert.ok(Math.abs(place - predicted[i]) < 0.3, `predicted ${predicted}, got ${confirmed}`));
   }
-  return shown;
-}
+});
 
-test("a burst of lost messages loses no input, and the prediction needs no correction", () => {
-  const game = newGame(60), queue = new InputQueue(), applied = [];
+test("a frame fits into a datagram while all ships fire as fast as they can, even after a second without an acknowledgement", () => {
+  const game = newGame(60), codec = new DeltaCodec(new Arena().decimals), views = [];
   for (let seat = 0; seat < SEATS; seat++) takeSeat(game, `player${seat}`, "Pilot");
-  const [ship] = game.ships, own = new Prediction(ship);
-  for (let tick = 1; tick <= 40; tick++) {
-    const message = own.step(RIGHT, game), predicted = own.applyTo(game, 0).ships[0].x;
-    if (tick < 10 || tick >= 10 + MAX_BURST - 1) queue.add(bytesOf(message));
-    const inputs = queue.take(TICK_MS);
-    applied.push(...inputs.map(({ number }) => number));
-    step(game, new Map([[ship.id, inputs]]), []);
-    own.reconcile(ship);
-    assert.equal(own.applyTo(game, 0).ships[0].x, predicted);
+  for (let tick = 0; tick < 4 * TICK_RATE; tick++) {
+    for (const ship of game.ships) {
+      Object.assign(ship, { x: 30 + ship.seat, y: 25 + 15 * ship.seat }); // a lane without walls
+      steer(ship, { x: 1, y: 0.1, aim: tick / 1e4, fire: true });
+      ship.inputTick = game.tick;
+    }
+    step(game);
+    views.push(structuredClone(game));
   }
-  assert.deepEqual(applied.slice(0, 39), Array.from({ length: 39 }, (_, i) => i + 1));
-});
-
-test("the inputs from the pause of a crash leave no backlog on the next backend", () => {
-  const game = newGame(60), own = new Prediction(game.ships[0]), queue = new InputQueue();
-  for (let tick = 0; tick < 2 * TICK_RATE; tick++) own.step(RIGHT, game);
-  queue.add(bytesOf(own.step(RIGHT, game)));
-  assert.deepEqual(queue.take(TICK_MS).map(({ number }) => number), [TICK_RATE]);
-});
-
-test("ships and bullets fly on evenly through lost motions, and the tick for lag compensation is the one on the screen", () => {
-  const shown = watch(new Interpolation(), 0, 200, (tick) => tick % 20 < 18).slice(100);
-  shown.slice(1).forEach(({ tick, ships: [ship], bullets: [bullet] }, i) => {
-    const ticks = (ship.x - shown[i].ships[0].x) / 9;
-    assert.ok(ticks > 0.8 && ticks < 1.2, `the ship has moved by ${ticks} ticks`);
-    assert.ok(Math.abs(bullet.x / 26 - ship.x / 9) < 1e-6);
-    assert.ok(Math.abs(ship.x / 9 - tick - 0.5) < 0.5 + 1e-6);
+  assert.ok(views.some(({ ships }) => ships.every(({ bullets }) => bullets.length === 3)));
+  views.slice(TICK_RATE).forEach((view, i) => {
+    const writer = new Writer();
+    codec.encode(writer, views[i], view);
+    assert.ok(FRAME_HEADER + writer.length <= DATAGRAM, `${writer.length} bytes`);
   });
 });
 
-test("the screen follows at once when a crash rewinds the game, and after a long outage", () => {
-  const others = new Interpolation();
-  watch(others, 0, 100);
-  assert.equal(watch(others, 75, 76)[0].tick, 75);
-  assert.equal(watch(others, 300, 301)[0].tick, 300);
-});
-
-test("the motion fits into a datagram while all ships fire as fast as they can", () => {
-  const game = newGame(60), bulletsOfAShip = Math.ceil((BULLET_TICKS + MAX_BURST) / 8); // a ship fires with every eighth input
-  game.bullets = Array(SEATS * bulletsOfAShip).fill({ id: 1, seat: 0, x: 0, y: 0, aim: 0 });
-  assert.ok(encodeMotion(game).byteLength <= DATAGRAM);
-});
-
-test("the facts are sent only when they change, and again after a reconnect and a crash", async (t) => {
-  const app = await startApp(t, handlers, { messages: "bytes", manualTicks: true, timeout: 20_000 });
-  const ann = await app.join(MATCH, "ann"), facts = () => ann.received.filter((message) => !isMotion(message));
-  await app.tick(MATCH);
-  const sent = facts().length;
-  await app.tick(MATCH, 10);
-  assert.equal(facts().length, sent);
-  await app.do(MATCH, ({ data }) => data.game.ships[0].kills = 2);
-  await app.tick(MATCH);
-  assert.equal(facts().length, sent + 1);
-  for (const disturb of [() => ann.drop().then(() => ann.reconnect()), () => app.crash()]) {
-    ann.received.length = 0;
-    await disturb();
-    await app.tick(MATCH);
-    assert.equal(decodeGame(facts().at(-1), ann.received.findLast(isMotion)).ships[0].kills, 2);
-  }
+test("the scores reach a player, and again after a crash", async (t) => {
+  const app = await startGame(t, rooms, { timeout: 20_000 }), ann = await app.as("ann").arena.match();
+  await app.do("arena", ann.id, ({ state }) => state.ships[0].kills = 2);
+  await app.tick("arena", ann.id);
+  assert.equal(ann.state.ships[0].kills, 2);
+  await app.crash();
+  await app.tick("arena", ann.id);
+  assert.deepEqual([ann.state.ships[0].kills, ann.state.ships[0].bot], [2, false]);
 });
