@@ -106,7 +106,7 @@ func TestShooterIsPlayedThroughACrashAndARestartOverWebTransportAndWithoutUDP(t 
 	eve.WaitUntil(`(location.hash = "", true)`)
 	ann.WaitUntil(`$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 2`)
 	for _, player := range []harness.ShooterWindow{ann, bob, eve} { // an open page would warn that its node is gone
-		player.Call("Page.navigate", harness.Params{"url": "about:blank"}, nil)
+		player.Call("Page.navigate", harness.Params{"url": url + "package.json"}, nil)
 	}
 	project.interruptDev()
 }
