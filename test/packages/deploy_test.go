@@ -169,6 +169,8 @@ type pilot struct{ harness.ShooterWindow }
 func openShooter(t *testing.T, browser *harness.Browser, path string) pilot {
 	tab := browser.OpenPrivateWindow(t, gameURL+path)
 	tab.AllowFailedRequests = true // a page that gives up on WebTransport logs an error
+	// The last bad release keeps running, and a typed room's client says why it cannot connect.
+	tab.AllowHints, tab.ExpectedWarning = true, "Room arena:"
 	return pilot{harness.ShooterWindow{Tab: tab}}
 }
 
