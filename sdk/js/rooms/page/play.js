@@ -10,6 +10,9 @@ export { networkOf } from "./realtime/connection.js";
 export { smooth } from "./realtime/smooth.js";
 
 /** @template Rooms @typedef {import("../shared/types.js").PlayableGame<Rooms>} Game */
+/** @template Rooms @typedef {import("../shared/types.js").PlayableGame<Rooms>} PlayableGame */
+/** @template R @typedef {import("../shared/types.js").MatchEntrance<R>} MatchEntrance */
+/** @template R @typedef {import("../shared/types.js").InputValues<R>} InputValues */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
 /** @template R @template Own @typedef {import("../shared/types.js").SmoothOptions<R, Own>} SmoothOptions */

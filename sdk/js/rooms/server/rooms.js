@@ -20,6 +20,7 @@ export { task } from "./task.js";
 /** @typedef {import("./call.js").CallOptions} CallOptions */
 /** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
+/** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
 /** @typedef {import("./seats.js").Seats} Seats */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */

@@ -4,6 +4,9 @@ export { CallError, Refusal, isRefusal, locate, watchRoom } from "./client.js";
 export { networkOf } from "./realtime/connection.js";
 export { smooth } from "./realtime/smooth.js";
 export type Game<Rooms> = import("../shared/types.js").PlayableGame<Rooms>;
+export type PlayableGame<Rooms> = import("../shared/types.js").PlayableGame<Rooms>;
+export type MatchEntrance<R> = import("../shared/types.js").MatchEntrance<R>;
+export type InputValues<R> = import("../shared/types.js").InputValues<R>;
 export type Handle<R> = import("../shared/types.js").Handle<R>;
 export type View<R> = import("../shared/types.js").View<R>;
 export type SmoothOptions<R, Own> = import("../shared/types.js").SmoothOptions<R, Own>;
@@ -12,6 +15,9 @@ export type PlayOptions = GameOptions & {
     unreliable?: boolean;
 };
 /** @template Rooms @typedef {import("../shared/types.js").PlayableGame<Rooms>} Game */
+/** @template Rooms @typedef {import("../shared/types.js").PlayableGame<Rooms>} PlayableGame */
+/** @template R @typedef {import("../shared/types.js").MatchEntrance<R>} MatchEntrance */
+/** @template R @typedef {import("../shared/types.js").InputValues<R>} InputValues */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
 /** @template R @template Own @typedef {import("../shared/types.js").SmoothOptions<R, Own>} SmoothOptions */

@@ -14,6 +14,7 @@ export type RoomEvent<Data> = import("./room.js").RoomEvent<Data>;
 export type CallOptions = import("./call.js").CallOptions;
 export type RateLimit = import("./call.js").RateLimit;
 export type CallerInfo = import("./caller.js").CallerInfo;
+export type Input<Value> = import("./realtime-room.js").Input<Value>;
 export type Seats = import("./seats.js").Seats;
 export type Task<Input> = import("./task.js").Task<Input>;
 export type TaskContext = import("./task.js").TaskContext;
@@ -30,6 +31,7 @@ export type ErrorContext = import("./host/reporter.js").ErrorContext;
 /** @typedef {import("./call.js").CallOptions} CallOptions */
 /** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
+/** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
 /** @typedef {import("./seats.js").Seats} Seats */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
