@@ -1,4 +1,4 @@
-// Declares the functions that pages may call. calls.js runs them.
+// Declares the functions that pages may call. calls/client-calls.js runs them.
 
 import { checkCount, checkOptions } from "./options.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
