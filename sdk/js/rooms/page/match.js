@@ -5,7 +5,7 @@ import { withAnyName } from "./game.js";
 /** The refusals of a room that the matchmaker has offered by mistake. */
 const TAKEN = ["full", "closed", "deleted"];
 const MAX_ATTEMPTS = 20;
-/** How many rooms may refuse a player for the game's own reasons, such as a ban from one room, before the search fails. */
+/** How many rooms may turn a player away for other reasons, such as a ban or an exception in `join`, before the search fails. */
 const MAX_REFUSALS = 3;
 
 /**
@@ -33,15 +33,23 @@ async function search(matchmaker, join) {
     for (let id = await matchmaker.joined, refusals = 0; ; id = await matchmaker.find(refused)) {
       const room = join(id);
       try {
-        await room.joined;
+        await admission(room);
         return room;
       } catch (error) {
         void room.close();
-        if (!(error instanceof Refusal) || refused.push(id) >= MAX_ATTEMPTS) throw error;
-        if (!TAKEN.includes(error.code) && ++refusals >= MAX_REFUSALS) throw error;
+        const isTaken = error instanceof Refusal && TAKEN.includes(error.code);
+        if (refused.push(id) >= MAX_ATTEMPTS || !isTaken && ++refusals >= MAX_REFUSALS) throw error;
       }
     }
   } finally {
     void matchmaker.close();
   }
+}
+
+/** Like `joined`, but rejects instead of waiting for a broken room to be fixed. @param {any} room its handle */
+function admission(room) {
+  return new Promise((resolve, reject) => {
+    const stop = room.subscribe(() => /^(join|view)-failed$/.test(room.waiting) && reject(new Error(`${room.waiting}; see the backend's log`)));
+    room.joined.then(resolve, reject).finally(stop);
+  });
 }

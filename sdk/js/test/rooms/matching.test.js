@@ -1,7 +1,10 @@
 // Seats and quick match, on a real node.
 
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
+import WebSocket from "ws";
+import { connect } from "../../rooms/page/play.js";
 import { Room, call, handlersOf, refuse, seats } from "../../rooms/server/rooms.js";
 import { start } from "../typed.js";
 
@@ -37,6 +40,29 @@ test("match picks the fullest open room of the player's region and key", async (
 test("a player whom one room refuses gets another", async (t) => {
   const { match } = await open(t), { id } = await match("a");
   assert.deepEqual((await match(`not ${id}`)).state.online, [`not ${id}`]);
+});
+
+test("a player gets another room if one is broken, and an error if all are", async (t) => {
+  let isBroken = () => false;
+  class Fragile extends Table {
+    join() { if (isBroken(this.id)) throw new Error("a bug"); }
+  }
+  const game = await start(t, { table: Fragile }, { allowFailures: true }), { id } = await game.as("a").table.match();
+  isBroken = (room) => room === id;
+  assert.deepEqual((await game.as("b").table.match()).state.online, ["b"]); // the test kit closes such a session, and a real client waits
+  isBroken = () => true;
+  t.mock.method(console, "warn", () => {});
+  const { url, secret } = game.app.access, client = await connect({ nodes: url, app: createHash("sha256").update(secret).digest("hex"), nickname: "c", WebSocket });
+  t.after(() => client.close());
+  await assert.rejects(client.table.match(), /join-failed/);
+});
+
+test("reservations do not keep a room listed that never reports", async (t) => {
+  const { game } = await open(t), now = Date.now, ids = [];
+  let elapsed = 0;
+  t.mock.method(Date, "now", () => now() + elapsed);
+  for (; elapsed <= 12_000; elapsed += 6000) ids.push(await game.as(`user${elapsed}`)["table-match"]().joined);
+  assert.deepEqual(ids.map((id) => id === ids[0]), [true, true, false]);
 });
 
 test("friends join by ID up to the limit, and a room with its own name stays private", async (t) => {

@@ -243,7 +243,7 @@ test("a tick that overruns its interval is logged with its duration, once in a w
   assert.deepEqual(world.warnings, ['trunkline: test.tick in room "test" took 80 ms with its inputs and views, which exceeds its interval of 50 ms']);
 });
 
-test("no event is lost or repeated in an upgrade from a slower WebSocket", async (t) => {
+test("no event is lost, repeated or reordered in an upgrade from a slower WebSocket", async (t) => {
   class Noisy extends Field {
     ticked = event();
     tick() { this.ticked.send(++this.state.ticks); }
@@ -252,8 +252,44 @@ test("no event is lost or repeated in an upgrade from a slower WebSocket", async
   world.sessions[0].lag = 200;
   ann.on("ticked", (tick) => ticks.push(tick));
   await pass(2000);
-  ticks.sort((a, b) => a - b);
   assert.deepEqual([networkOf(ann).transport, world.sessions.length, ticks.length > 35, new Set(stepsOf(ticks))], ["webtransport", 1, true, new Set([1])]);
+});
+
+test("a move during an upgrade repeats no event", async (t) => {
+  class Noisy extends Field {
+    ticked = event();
+    tick() { this.ticked.send(++this.state.ticks); }
+  }
+  const world = new World(t, Noisy, { delay: 60 }), ann = await world.join("ann", ["websocket", "webtransport"]), ticks = [];
+  ann.on("ticked", (tick) => ticks.push(tick));
+  await until(() => networkOf(ann).transport === "webtransport");
+  await world.replaceBackend(world.save(), 200);
+  await pass(7000);
+  assert.deepEqual([ticks.length > 130, ticks.length], [true, new Set(ticks).size]);
+});
+
+test("an input runs once after a move, however many tabs its user has", async (t) => {
+  const world = new World(t, Field), tabs = [];
+  for (let i = 0; i < 7; i++) tabs.push(await world.join("ann"));
+  for (const session of world.sessions) session.isDeaf = true;
+  for (const [i, tab] of tabs.entries()) tab.say(i + 1);
+  await until(() => world.state.said.length === 7);
+  await world.replaceBackend(world.save(), 100);
+  for (const session of world.sessions) session.isDeaf = false;
+  await pass(2000);
+  assert.deepEqual(world.state.said.toSorted(), upTo(7));
+});
+
+test("the last player's inputs are dropped when that player leaves", async (t) => {
+  const world = new World(t, class extends Field { tickEvery = 200; }), ann = await world.join("ann");
+  await until(() => world.state.ticks === 2);
+  ann.say(1);
+  await pass(40);
+  await ann.close();
+  await pass(1000);
+  await world.join("ann");
+  await pass(1000);
+  assert.deepEqual(world.state.said, []);
 });
 
 test("an upgrade does not undo a kick", async (t) => {

@@ -93,16 +93,47 @@ test("an input that is invalid, throws or refuses is dropped alone", async (t) =
   const { game, ann, bob, tick, warnings } = await open(t, { allowFailures: true }), builtins = describeBuiltins();
   actions = {
     throw: () => assert.fail("a bug"), refuse: () => refuse("no"), nan: ({ state }) => void (state.ticks = NaN),
-    constructor: ({ state }) => void (state.players.constructor.keys = 1),
+    constructor: ({ state }) => void (state.players.constructor.keys = 1), prototype: ({ state }) => void (state.first["__proto__"] = []),
   };
   for (const send of [() => ann.walk(6), () => ann.walk("x"), ...Object.keys(actions).map((name) => () => ann.act(name))]) {
     send();
     bob.walk(1);
     await tick();
   }
-  assert.deepEqual([bob.state.ticks, bob.state.players, describeBuiltins()], [6, { ann: { x: 0 }, bob: { x: 6 } }, builtins]);
-  assert.deepEqual(game.failures.map(({ source }) => source), Array(3).fill({ function: "arena.act", user: "ann" }));
+  assert.deepEqual([bob.state.ticks, bob.state.players, describeBuiltins()], [7, { ann: { x: 0 }, bob: { x: 7 } }, builtins]);
+  assert.deepEqual(game.failures.map(({ source }) => source), Array(4).fill({ function: "arena.act", user: "ann" }));
   assert.equal(warnings.filter((line) => /arena\.walk: dropped an invalid value: input: /.test(line)).length, 1);
+});
+
+test("a refusal keeps the objects that the input has not changed", async (t) => {
+  const { ann, tick } = await open(t), seen = [];
+  actions = { tick: ({ state }) => void seen.push(state.second), refuse: ({ state }) => (state.first.trail.push(1), refuse("cooldown")) };
+  await tick();
+  ann.act("refuse");
+  await tick();
+  assert.deepEqual([seen[0] === seen[1], ann.state.first.trail, ann.state.players.ann], [true, [], { x: 0 }]);
+});
+
+test("no input runs after its user's kick or the room's deletion in the same tick", async (t) => {
+  for (const end of [({ user }) => kick(user === "ann" ? "bob" : "ann", "beaten"), (room) => room.delete()]) {
+    const { ann, bob, tick } = await open(t);
+    actions = { end: t.mock.fn(end) };
+    for (const player of [ann, bob]) player.act("end");
+    await tick();
+    assert.equal(actions.end.mock.callCount(), 1);
+  }
+});
+
+test("an input becomes a call again when a release makes its class a plain Room", async (t) => {
+  class Plain extends Room {
+    state = {};
+    view() { return "plain"; }
+    jump = call(() => "jumped");
+  }
+  const { game, ann } = await open(t);
+  await game.crash({ arena: Plain, scores: Scores });
+  await when(ann, () => ann.state === "plain");
+  assert.equal(await ann.jump(), "jumped");
 });
 
 test("a tick's write to a built-in object is undone, and fails that tick", async (t) => {

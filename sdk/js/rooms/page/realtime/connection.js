@@ -127,13 +127,15 @@ export class RealtimeConnection {
     /** @type {Down} */
     const message = JSON.parse(`${text}`), { sync, realtime, view } = message;
     if (sync) this.#frames = undefined;
+    if (view !== undefined) this.settings = realtime; // a release can turn the class into a plain Room
     if (realtime) {
-      this.settings = realtime;
       this.#frames = new FrameDecoder(realtime, view);
       this.tick = this.#tickOfLastPacket = realtime.tick;
       this.inputs.restart(realtime);
       if (this.inputs.pending.length) this.#sendPacket();
       if (this.#options.mayUpgrade) this.#session.upgrade();
+    } else if (!this.settings) {
+      this.clock.stop();
     }
     this.#link.receive(text, message);
     if (realtime) this.#announce(view);

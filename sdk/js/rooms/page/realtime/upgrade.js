@@ -25,6 +25,8 @@ export class UpgradableSession {
   /** @type {Session | undefined} */
   #replaced;
   #awaitsAnswer = false;
+  /** The new session's events, which must not overtake those of the replaced one. @type {NonNullable<Down["events"]>} */
+  #held = [];
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #drainTimer;
   #hasTried = false;
@@ -59,7 +61,10 @@ export class UpgradableSession {
       get snapshot() { return listener.snapshot; },
       get isClosing() { return listener.isClosing; },
       receive: (data) => isCurrent() ? this.#receive(data) : void (session === this.#replaced && this.#drain(parse(data))),
-      sync: () => void (isCurrent() && listener.sync()),
+      sync: () => {
+        if (isCurrent()) listener.sync();
+        else if (session === this.#replaced) this.#closeOthers(); // after a move, the room would send events to both sessions
+      },
       noteConnection: (...details) => isCurrent() ? listener.noteConnection(...details) : this.#switch(),
       end: (code, reason) => {
         const isRefused = session === this.#replaced && code === REFUSED; // a kick must not be lost
@@ -93,7 +98,9 @@ export class UpgradableSession {
       this.#awaitsAnswer = false;
       if (this.#replaced) this.#drainTimer = setTimeout(() => this.#closeOthers(), DRAIN_MS);
     }
-    this.#listener.receive(data);
+    const { events, ...rest } = this.#replaced ? parse(data) : {};
+    this.#held.push(...events ?? []);
+    this.#listener.receive(events ? JSON.stringify(rest) : data);
   }
 
   /** @param {Down} message of the replaced session */
@@ -107,5 +114,6 @@ export class UpgradableSession {
     this.#candidate = this.#replaced = undefined;
     clearTimeout(this.#drainTimer);
     for (const session of others) void session?.close();
+    if (this.#held.length) this.#listener.receive(JSON.stringify({ events: this.#held.splice(0) }));
   }
 }

@@ -132,6 +132,7 @@ export class Presence {
   async #runLeave(user) {
     const host = this.#host;
     host.record.replies.noteDeparture(user);
+    host.simulation?.inputs.drop(user);
     try {
       await host.runIfPresent({ name: "leave", action: () => host.instance.object.leave?.(), caller: { user }, lacksCaller: true });
     } finally {

@@ -93,9 +93,10 @@ export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
       if (count > bestCount && count < seats) [best, bestCount] = [room, count];
     }
 
-    if (!best) this.state.rooms.push(best = { id: matchID(randomBytes(6).toString("hex"), this.id), region, users: [], until: 0, reserved: [], deadlines: [] });
+    const until = Date.now() + RESERVATION_MS;
+    if (!best) this.state.rooms.push(best = { id: matchID(randomBytes(6).toString("hex"), this.id), region, users: [], until, reserved: [], deadlines: [] });
     best.reserved.push(user);
-    best.deadlines.push(Date.now() + RESERVATION_MS);
+    best.deadlines.push(until);
     this.alarmAt ??= Date.now() + LISTING_MS;
     return best.id;
   }
@@ -106,7 +107,7 @@ export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
     this.state.rooms = this.state.rooms.filter((room) => {
       cancel(room, room.reserved.indexOf(user));
       while (room.deadlines[0] <= now) cancel(room, 0);
-      return room.until > now || room.reserved.length;
+      return room.until > now; // reservations must not keep a dead room listed
     });
   }
 };

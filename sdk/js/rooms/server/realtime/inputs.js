@@ -104,12 +104,17 @@ export class Inputs {
   /** Returns a client's queue, which outlasts its sessions. @param {Session} session @param {string} page @param {Session[]} sessions the room's */
   attach(session, page, sessions) {
     const queue = this.#queueOf(session.user, page, 0), { queues } = this.#playerOf(session.user);
-    const idle = [...queues].filter(([, { session: owner }]) => !owner || owner === session || !sessions.includes(owner)).filter(([key]) => key !== page);
+    const idle = [...queues].filter(([, { session: owner }]) => owner && (owner === session || !sessions.includes(owner))).filter(([key]) => key !== page);
     for (const [key] of idle.slice(0, -MAX_IDLE_QUEUES)) queues.delete(key);
     return queue;
   }
 
-  /** Returns the inputs for the next tick, and drops those of users who have left. @param {ReadonlySet<string>} online */
+  /** @param {string} user who has left */
+  drop(user) {
+    this.#players.delete(user);
+  }
+
+  /** Returns the inputs for the next tick, and drops those of users who are not online. @param {ReadonlySet<string>} online */
   take(online) {
     const { tickEvery, inputsPerPacket } = this.#settings;
     /** @type {QueuedInput[]} */

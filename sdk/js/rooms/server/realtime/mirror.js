@@ -73,11 +73,15 @@ export class Mirror {
     return this.#source = this.#sealPart(this.#root, "state", state, 0);
   }
 
-  /** Call it after a function has failed. */
+  /** Call it after a function has failed. It finds the function's changes, so that `open` need not copy the other parts again. */
   discard() {
-    this.#root = { state: undefined };
-    this.#owner = {};
-    this.#source = undefined;
+    try {
+      this.seal(() => {});
+    } catch {
+      this.#root = { state: undefined };
+      this.#owner = {};
+      this.#source = undefined;
+    }
   }
 
   /** @param {any} frozen @param {any} old the mutable object in its place @returns {unknown} */
@@ -105,8 +109,8 @@ export class Mirror {
 
     cell.pass = this.#pass;
     const isChanged = Array.isArray(part) ? this.#compareItems(part, cell.slots, depth + 1) : this.#compareFields(part, cell.slots, depth + 1);
-    if (cell.sealed && !isChanged) return cell.sealed;
     if (!isContainer(part)) this.#fail(); // a write to __proto__
+    if (cell.sealed && !isChanged) return cell.sealed;
     return cell.sealed = Object.freeze(new Sealed(Array.isArray(part) ? [...cell.slots] : recordOf(cell.slots)));
   }
 

@@ -13,6 +13,7 @@ import { Mirror } from "./mirror.js";
 import { PacketBudget } from "./packet-budget.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "../host/host.js" */
+/** @import { Run } from "../host/run.js" */
 /** @import { Input } from "../realtime-room.js" */
 /** @import { QueuedInput } from "./inputs.js" */
 /** @import { RealtimeSettings } from "./settings.js" */
@@ -113,16 +114,17 @@ export class Simulation {
   async #applyAll(uses) {
     const host = this.#host, online = uses.filter(({ session }) => host.record.online.includes(session.user));
     if (!online.length) return;
+    const [{ name, session }] = online;
     let passed = 0;
     const action = () => {
+      const run = /** @type {Run} */ (currentRun());
       for (const use of online) {
-        const result = this.#run(use);
+        const result = use.name === name ? this.#run(use, run) : host.room.track(`${host.kind.name}.${use.name}`, () => this.#run(use, run));
         if (result instanceof Refusal) return result;
         passed++;
       }
     };
 
-    const [{ name, session }] = online;
     try {
       const { refused } = await host.runIfPresent({ name, action, caller: callerOf(session), mirror: this.#mirror });
       if (!refused || online.length === 1 || host.record.phase !== "present") return;
@@ -134,9 +136,10 @@ export class Simulation {
     }
   }
 
-  /** @param {Use} use */
-  #run({ name, input, json, session }) {
-    currentRun()?.actAs(callerOf(session));
+  /** @param {Use} use @param {Run} run */
+  #run({ name, input, json, session }, run) {
+    if (run.isDeleting || run.kicks.some(({ user }) => user === session.user)) return undefined;
+    run.actAs(callerOf(session));
     let value;
     try {
       value = input.schema && synchronous(validate(input.schema, JSON.parse(json)[name]));
@@ -144,7 +147,12 @@ export class Simulation {
       if (!(error instanceof Refusal)) throw error;
       return this.#host.context.warn(name, "invalid", `dropped an invalid value: ${error.message}`);
     }
-    return synchronous(input.apply(value));
+    try {
+      return synchronous(input.apply(value));
+    } catch (error) {
+      if (error instanceof Refusal) return error;
+      throw error;
+    }
   }
 
   /** @param {number} duration */
