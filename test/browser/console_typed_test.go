@@ -105,6 +105,7 @@ func TestConsoleWithTypedRooms(t *testing.T) {
 		"backend kill":           testInspectionThroughAKill,
 		"inspection off":         testInspectionOff,
 		"first inspection":       testFirstInspectionNeedsAClick,
+		"slow tick":              testSlowTickIsShown,
 		"share link":             testShareLinkSeesNoState,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -308,6 +309,24 @@ func testFirstInspectionNeedsAClick(t *testing.T, browser *harness.Browser) {
 	play.WaitUntil(`$("#calls option")`)
 	play.Submit("[name=room]", "story:2")
 	play.WaitText("pre", `game.story("2")`)
+}
+
+func testSlowTickIsShown(t *testing.T, browser *harness.Browser) {
+	w := newTypedFixture(t, browser)
+	backend := w.startBackend("first", "inspect")
+	config := sdk.ClientConfig{Addrs: []string{"ws://" + w.node.Client}, Room: "arena:1", Token: harness.DevApp.IssueToken(t, w.node, "ann")}
+	harness.WaitNext(t, "the join", &harness.DevApp.Connect(t, config).Connects)
+
+	room := w.openPage("room", "arena:1")
+	room.Click("#inspection button", "Inspect")
+	room.WaitText("h1", "arena:1")
+	room.WaitText(".exceptions [data-heading=Function]", "arena.tick")
+	message := room.WaitUntil(`$$(".exceptions [data-heading=Message]").at(-1).textContent`) // the oldest
+	var millis int
+	if _, err := fmt.Sscanf(message, "took %d ms with its inputs and views, which exceeds its interval of 50 ms", &millis); err != nil || millis < 120 {
+		t.Errorf("the console shows %q, want a duration of at least 120 ms and the interval", message)
+	}
+	harness.WaitFor(t, "the same report in the log", func() bool { return strings.Contains(backend.Log(), `arena.tick in room "arena:1" `+message) })
 }
 
 func testShareLinkSeesNoState(t *testing.T, browser *harness.Browser) {

@@ -1,6 +1,6 @@
 // The typed rooms of the console's tests. The argument "inspect" enables inspection.
 
-import { Room, call, event, refuse, serve, task } from "../../../sdk/js/rooms/server/rooms.js";
+import { RealtimeRoom, Room, call, event, refuse, serve, task } from "../../../sdk/js/rooms/server/rooms.js";
 
 const anything = { "~standard": { version: 1, vendor: "test", validate: (value) => ({ value }) } };
 
@@ -44,6 +44,18 @@ class Match extends Room {
   }
 }
 
+class Arena extends RealtimeRoom {
+  state = { ticks: 0 };
+
+  view() {
+    return this.state;
+  }
+
+  tick() {
+    if (this.state.ticks++ === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120); // blocks for over two intervals
+  }
+}
+
 /** Logs each request, and throws for those to "plain:fragile". */
 const plain = {
   save: () => "saved",
@@ -55,4 +67,4 @@ const plain = {
   },
 };
 
-serve({ story: Story, match: Match, plain }, { inspect: process.argv[2] === "inspect" });
+serve({ story: Story, match: Match, arena: Arena, plain }, { inspect: process.argv[2] === "inspect" });
