@@ -101,8 +101,13 @@ func TestShooterIsPlayedThroughACrashAndARestartOverWebTransportAndWithoutUDP(t 
 	ann.WaitText("table[aria-label=Scores] .you", "Ann")
 	invitation := ann.WaitUntil(`location.href`)
 	eve := openShooter(t, browser, invitation)
+	eve.Call("Emulation.setTouchEmulationEnabled", harness.Params{"enabled": true, "maxTouchPoints": 2}, nil)
 	eve.WaitText("p", "You are invited")
-	eve.Enter("Eve", `$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 3`)
+	eve.WaitUntil(`$("small.touch").checkVisibility() && !$("small.mouse").checkVisibility()`)
+	eve.Submit("input[name=nickname]", "Eve")
+	eve.WaitText("table[aria-label=Scores] .you", "Eve")
+	eve.WaitUntil(`$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 3`)
+	playByTouch(eve)
 	eve.WaitUntil(`(location.hash = "", true)`)
 	ann.WaitUntil(`$$("table[aria-label=Scores] tbody tr:not(.bot)").length === 2`)
 	for _, player := range []harness.ShooterWindow{ann, bob, eve} { // an open page would warn that its node is gone
@@ -144,10 +149,12 @@ func openShooter(t testing.TB, browser *harness.Browser, url string) harness.Sho
 }
 
 // watchConfirmedShip keeps the player's ship, as the backend has last sent it, in the global variable `confirmed`.
+// `states` has its earlier states too, since a poll can miss a short flight.
 func watchConfirmedShip(player harness.ShooterWindow) {
 	player.WaitUntil(`import("/web/connection.ts").then(({ client }) => {
 		const arena = client.arena(location.hash.slice(1));
-		arena.subscribe(() => globalThis.confirmed = arena.state.ships.find(({ id }) => id === client.user));
+		globalThis.states = [];
+		arena.subscribe(() => states.push(globalThis.confirmed = arena.state.ships.find(({ id }) => id === client.user)));
 	})`)
 }
 
@@ -156,4 +163,28 @@ func fly(player harness.ShooterWindow, key string, degrees int) {
 	player.Call("Input.dispatchKeyEvent", harness.Params{"type": "keyDown", "code": key}, nil)
 	player.WaitUntil(fmt.Sprintf(`Math.round(confirmed.aim * 180 / Math.PI) === %d`, degrees))
 	player.Call("Input.dispatchKeyEvent", harness.Params{"type": "keyUp", "code": key}, nil)
+}
+
+// playByTouch flies with the left thumb and fires with the right one, and checks the ship that the backend sends.
+func playByTouch(player harness.ShooterWindow) {
+	touch := func(event string, points ...harness.Params) {
+		player.Call("Input.dispatchTouchEvent", harness.Params{"type": event, "touchPoints": append([]harness.Params{}, points...)}, nil)
+	}
+	left := func(dx int) harness.Params { return harness.Params{"id": 0, "x": 60 + dx, "y": 140} }
+	right := func(dy int) harness.Params { return harness.Params{"id": 1, "x": 180, "y": 140 + dy} }
+	watchConfirmedShip(player)
+	player.WaitUntil(`confirmed.vx === 0`)
+
+	touch("touchStart", left(0))
+	touch("touchMove", left(50))
+	player.WaitUntil(`states.some(({ vx }) => vx > 1) && confirmed.aim === 0 && confirmed.shots === 0`)
+
+	touch("touchStart", left(50), right(0))
+	touch("touchMove", left(-50), right(-50))
+	player.WaitUntil(`states.some(({ vx, aim }) => vx < -1 && Math.round(aim * 180 / Math.PI) === -90) && confirmed.shots > 0`)
+
+	// Without a thumb, the ship neither moves nor fires for a second of inputs.
+	touch("touchEnd")
+	player.WaitUntil(`globalThis.idle?.shots === confirmed.shots && confirmed.health && !confirmed.vx
+		? confirmed.inputTick > idle.inputTick + 30 : (globalThis.idle = confirmed, false)`)
 }

@@ -57,3 +57,27 @@ test("the scores reach a player, and again after a crash", async (t) => {
   await app.tick("arena", ann.id);
   assert.deepEqual([ann.state.ships[0].kills, ann.state.ships[0].bot], [2, false]);
 });
+
+test("a player keeps the ship and its score after a dropped connection, also one that outlasts the session", async (t) => {
+  const app = await startGame(t, rooms, { timeout: 20_000 }), joins = t.mock.method(app.app, "join");
+  const ann = await app.as("ann").arena.match(), bob = app.as("bob").arena(ann.id);
+  const summaryOf = ({ state: { ships: [, { id, bot, kills, shots }] } }) => ({ id, bot, kills, shots });
+  await bob.joined;
+  const connection = await joins.mock.calls.at(-1).result;
+  await app.do("arena", ann.id, ({ state }) => void (state.ships[1].kills = 3));
+
+  await connection.drop();
+  await connection.reconnect();
+  bob.steer({ x: 0, y: 0, aim: 0, fire: true });
+  await app.tick("arena", ann.id);
+  assert.deepEqual(summaryOf(bob), { id: "bob", bot: false, kills: 3, shots: 1 });
+
+  await bob.close(); // the room sees the same `leave` as when a session expires
+  await app.as("eve").arena(ann.id).joined; // a newcomer must take another ship
+  await app.do("arena", ann.id, () => {});
+  assert.deepEqual(summaryOf(ann), { id: "bob", bot: true, kills: 3, shots: 1 });
+
+  const again = app.as("bob").arena(ann.id);
+  await again.joined;
+  assert.deepEqual(summaryOf(again), { id: "bob", bot: false, kills: 3, shots: 1 });
+});
