@@ -90,8 +90,8 @@ func (b *Browser) send(session, method string, params Params) (id int64, err err
 type Tab struct {
 	AllowFailedRequests bool
 	AllowHints          bool   // whether console.debug, console.info and console.log pass, which development builds call
-	AllowWarnings       bool   // whether console.warn passes too
-	ExpectedWarning     string // with AllowHints, a console.warn that begins with this text passes too
+	AllowWarnings       bool   // whether console.warn passes
+	ExpectedWarning     string // a console.warn that begins with this text passes
 
 	t       testing.TB
 	browser *Browser
@@ -136,9 +136,7 @@ func (b *Browser) open(t testing.TB, url string, target Params) *Tab {
 	tab.Call("Target.attachToTarget", Params{"targetId": ids.TargetID, "flatten": true}, &ids)
 	tab.session = ids.SessionID
 	t.Cleanup(func() {
-		for _, logged := range b.messages.Filter(tab.isError) {
-			t.Errorf("the page logged an error: %s", logged.Params)
-		}
+		tab.CheckConsole()
 		_, err := b.send("", "Target.closeTarget", Params{"targetId": ids.TargetID})
 		Check(t, err)
 	})
@@ -147,6 +145,13 @@ func (b *Browser) open(t testing.TB, url string, target Params) *Tab {
 	}
 	tab.Call("Page.navigate", Params{"url": url}, nil)
 	return tab
+}
+
+// CheckConsole fails the test if the page has logged an error so far. It also runs when the test ends.
+func (tab *Tab) CheckConsole() {
+	for _, logged := range tab.browser.messages.Filter(tab.isError) {
+		tab.t.Errorf("the page logged an error: %s", logged.Params)
+	}
 }
 
 // Call runs a DevTools command, and decodes the response into result unless result is nil.
@@ -183,8 +188,8 @@ func (tab *Tab) isError(m devToolsMessage) bool {
 		Type  string
 		Args  []struct{ Value any }
 	}
-	if m.Method == "Runtime.consoleAPICalled" && tab.AllowHints && json.Unmarshal(m.Params, &event) == nil {
-		isHint := event.Type == "debug" || event.Type == "info" || event.Type == "log"
+	if m.Method == "Runtime.consoleAPICalled" && json.Unmarshal(m.Params, &event) == nil {
+		isHint := tab.AllowHints && (event.Type == "debug" || event.Type == "info" || event.Type == "log")
 		isExpected := tab.ExpectedWarning != "" && len(event.Args) > 0 && strings.HasPrefix(fmt.Sprint(event.Args[0].Value), tab.ExpectedWarning)
 		return !isHint && (event.Type != "warning" || !tab.AllowWarnings && !isExpected)
 	}

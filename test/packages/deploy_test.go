@@ -77,6 +77,9 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	visitor.awaitOneMatchEach()
 	host.checkExposure()
 	variants.failToGoBack()
+	for _, p := range []pilot{ann, bob} {
+		p.expectFailedLoads()
+	}
 	variants.deployBadWithoutBackend()
 }
 
@@ -169,9 +172,13 @@ type pilot struct{ harness.ShooterWindow }
 func openShooter(t *testing.T, browser *harness.Browser, path string) pilot {
 	tab := browser.OpenPrivateWindow(t, gameURL+path)
 	tab.AllowFailedRequests = true // a page that gives up on WebTransport logs an error
-	// The last bad release keeps running, and a typed room's client says why it cannot connect.
-	tab.AllowHints, tab.ExpectedWarning = true, "Room arena:"
 	return pilot{harness.ShooterWindow{Tab: tab}}
+}
+
+// expectFailedLoads allows, from now on, the warning of a player whose match is on a backend that cannot load it.
+func (p pilot) expectFailedLoads() {
+	p.CheckConsole()
+	p.ExpectedWarning = "Room arena:" + p.WaitUntil(`location.hash.slice(1)`) + ": reconnecting. Internal error"
 }
 
 // watchSockets returns once it has found the match's WebSocket or the streams of its WebTransport, whose ends it counts.
