@@ -86,7 +86,7 @@ export function typedProject(t) {
 /** Loads a typed room without a node or a store. Its `run` runs a function as one of the room's own, and passes it the room's object. */
 export function loadAlone(Class, { saved, ...options } = {}) {
   const warnings = [], { kinds } = handlersOf({ test: Class }, { log: { warn: (line) => warnings.push(line) }, ...options });
-  const room = { name: "test", saved, alarm: null, track: (_, action) => action(), checkPosts() {}, storeWhen() {}, skipCommitWhen() {}, signal: new AbortController().signal, committed: async () => false, do() {} };
+  const room = { name: "test", saved, alarm: null, track: (_, action) => action(), setAlarm() {}, checkPosts() {}, storeWhen() {}, skipCommitWhen() {}, signal: new AbortController().signal, committed: async () => false, do() {} };
   kinds.test.load(room);
   const { host } = room.data;
   return {
