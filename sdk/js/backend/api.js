@@ -165,10 +165,12 @@ export class Room {
    * does not drift. Ticks that are missed, because the room is busy or paused, are skipped.
    * @param {number} ms the interval, such as `1000 / 60`
    * @param {(elapsed: number) => unknown} action gets the milliseconds since its last call, or since the call of `every`
+   * @param {{ batch?: boolean }} [options] `batch` saves CPU time if `message` only queues inputs for the tick. Unreliable messages then wait
+   *   for the room's next tick or handler, and the first tick may come early, so that several rooms tick together
    * @returns {() => void} a function that stops the ticks
    */
-  every(ms, action) {
-    const ticker = new Ticker(this.#state, ms, action);
+  every(ms, action, options) {
+    const ticker = new Ticker(this.#state, ms, action, options?.batch === true);
     return () => ticker.stop();
   }
 

@@ -38,6 +38,8 @@ import { Uplink } from "../tunnel/uplink.js";
 /** The time after which a busy room yields to other rooms and to the tunnel. */
 const TIME_SLICE_MS = 2;
 const STUCK_HEARTBEATS = 3;
+/** How many unreliable messages may wait for a tick. It is far below the backlog at which they are dropped. */
+const MAX_BATCH = 32;
 
 /** One room in one epoch. It runs the tasks of its parts one at a time. */
 export class RoomState {
@@ -158,6 +160,12 @@ export class RoomState {
     if (this.#running) return;
     this.#running = true;
     outsideHandlers(() => queueMicrotask(() => this.#runTasks()));
+  }
+
+  /** Queues the task of an unreliable message, which may wait until another task wakes the room. @param {Task} task */
+  enqueueUnreliable(task) {
+    for (const ticker of this.tickers) if (ticker.isBatched && this.backlog < MAX_BATCH) return this.#inbox.push(task);
+    this.enqueue(task);
   }
 
   /** Removes a task unless it has started. @param {Task} task */

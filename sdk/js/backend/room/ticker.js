@@ -1,4 +1,5 @@
 import { TickMeter } from "./activity.js";
+import { SharedPhase } from "./phases.js";
 /** @import { Room } from "../api.js" */
 /** @import { RoomState } from "./room.js" */
 
@@ -16,6 +17,7 @@ export class Ticker {
   #room;
   #interval;
   #action;
+  #phase;
   #start = performance.now();
   #last = this.#start;
   /** The number of the next tick. Tick n is due n intervals after the start, so the rate does not drift. */
@@ -24,7 +26,7 @@ export class Ticker {
   #timer;
 
   /** @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action */
-  constructor(room, interval, action) {
+  constructor(room, interval, action, isBatched = false) {
     if (typeof interval !== "number" || !(interval >= 1 && interval <= MAX_INTERVAL_MS)) {
       throw new RangeError(`invalid interval ${interval}: call room.every(ms, fn) with 1 to ${MAX_INTERVAL_MS} milliseconds`);
     }
@@ -33,7 +35,10 @@ export class Ticker {
     this.#room = room;
     this.#interval = interval;
     this.#action = action;
+    this.isBatched = isBatched;
     this.meter = new TickMeter(interval, this.#start);
+    this.#phase = isBatched && room.canSend ? new SharedPhase(interval, this.#start) : undefined;
+    this.#start = this.#phase?.start ?? this.#start;
 
     if (room.canSend) room.tickers.add(this);
     const takeOver = steppedRooms.get(room.api);
@@ -67,6 +72,8 @@ export class Ticker {
   stop() {
     this.#room.tickers.delete(this);
     clearTimeout(this.#timer);
+    this.#phase?.leave();
+    if (this.isBatched) void this.#room.idle(); // runs the waiting messages
   }
 
   #schedule() {

@@ -223,7 +223,7 @@ export class RoomSessions {
 
     if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
     this.#unreliableBytes += size;
-    this.#room.enqueue(() => {
+    this.#room.enqueueUnreliable(() => {
       this.#unreliableBytes -= size;
       return this.#handleMessage(channel, message);
     });

@@ -119,9 +119,13 @@ export declare class Room<RoomData = any, SessionData = any> {
      * does not drift. Ticks that are missed, because the room is busy or paused, are skipped.
      * @param {number} ms the interval, such as `1000 / 60`
      * @param {(elapsed: number) => unknown} action gets the milliseconds since its last call, or since the call of `every`
+     * @param {{ batch?: boolean }} [options] `batch` saves CPU time if `message` only queues inputs for the tick. Unreliable messages then wait
+     *   for the room's next tick or handler, and the first tick may come early, so that several rooms tick together
      * @returns {() => void} a function that stops the ticks
      */
-    every(ms: number, action: (elapsed: number) => unknown): () => void;
+    every(ms: number, action: (elapsed: number) => unknown, options?: {
+        batch?: boolean;
+    }): () => void;
     /**
      * Runs a function immediately, and returns its result or rethrows its exception. If the function keeps failing or hangs, operators see
      * `name` instead of the handler's name. While it hangs, clients wait with the reason "slow-handler".

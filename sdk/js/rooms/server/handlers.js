@@ -156,6 +156,6 @@ function load(kind, room, settings) {
   const tick = (elapsed) => record.online.length && (
     simulation?.step() ?? host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true })
   );
-  if (!host.isCopy) room.every(kind.tickEvery, tick);
+  if (!host.isCopy) room.every(kind.tickEvery, tick, { batch: Boolean(simulation) });
   else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => tick(elapsed)));
 }

@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { readRoom, serve } from "../../backend/backend.js";
+import { DATA, UNRELIABLE } from "../../codec.js";
+import { SharedPhase } from "../../backend/room/phases.js";
 import { STATE, decodeRecord, encodeRecord } from "../../backend/store/record.js";
 import { CommitSchedule } from "../../backend/commit/schedule.js";
 import { START, World } from "../alarms.js";
@@ -33,6 +35,36 @@ test("ticks keep a fractional rate without drift, skip what they miss, and stop"
   stop();
   await pass(50);
   assert.equal(times.length, 61);
+});
+
+test("with batch, unreliable messages wait for the next tick or handler, unless they are many", async (t) => {
+  const { backend, room, pass } = await joined(t), seen = [];
+  const send = async (count) => {
+    for (let i = 0; i < count; i++) await backend.receive({ type: DATA, seq: 0, flags: UNRELIABLE, payload: Buffer.from("move") });
+    await pass(1);
+    return room.data;
+  };
+  await backend.message(() => room.data++);
+  assert.equal(await send(1), 2);
+
+  const stop = room.every(50, () => seen.push(room.data), { batch: true });
+  assert.equal(await send(2), 2);
+  await pass(50);
+  assert.deepEqual([seen, await send(1)], [[4], 4]);
+  await backend.message(() => room.data++);
+  assert.deepEqual([room.data, await send(33), await send(1)], [6, 39, 39]);
+  stop();
+  assert.equal(await send(0), 40);
+});
+
+test("up to eight batched tickers of one interval share a phase", () => {
+  const phases = Array.from({ length: 10 }, (_, now) => new SharedPhase(33, now));
+  phases.push(new SharedPhase(34, 10));
+  for (const phase of phases.slice(7, 10)) phase.leave();
+  phases.push(new SharedPhase(33, 11));
+  assert.deepEqual(phases.map(({ start }) => start), [0, 0, 0, 0, 0, 0, 0, 0, 8, 8, 10, 0]);
+  for (const phase of phases) phase.leave();
+  assert.equal(new SharedPhase(33, 12).start, 12);
 });
 
 test("a stalled store pauses the ticks only after pauseAfter", async (t) => {

@@ -105,6 +105,8 @@ export declare class RoomState {
     get paused(): boolean;
     /** @param {Task} task */
     enqueue(task: Task): void;
+    /** Queues the task of an unreliable message, which may wait until another task wakes the room. @param {Task} task */
+    enqueueUnreliable(task: Task): void;
     /** Removes a task unless it has started. @param {Task} task */
     dequeue(task: Task): void;
     /** Resolves when the tasks queued so far have finished. @returns {Promise<void>} */

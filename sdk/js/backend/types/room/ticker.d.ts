@@ -9,9 +9,10 @@ export declare const steppedRooms: WeakMap<Room, (ticker: Ticker) => void>;
 /** Runs the function of one `room.every` call at a fixed rate, as room tasks. It queues one tick at a time, and skips missed ones. */
 export declare class Ticker {
     #private;
+    isBatched: boolean;
     meter: TickMeter;
     /** @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action */
-    constructor(room: RoomState, interval: number, action: (elapsed: number) => unknown);
+    constructor(room: RoomState, interval: number, action: (elapsed: number) => unknown, isBatched?: boolean);
     get interval(): number;
     get isRunning(): boolean;
     /**

@@ -35,7 +35,9 @@ export declare class Inputs {
     constructor(settings: RealtimeSettings, saved: SavedInputs);
     /** Returns a client's queue, which outlasts its sessions. @param {Session} session @param {string} page @param {Session[]} sessions the room's */
     attach(session: Session, page: string, sessions: Session[]): any;
-    /** Returns the inputs for the next tick, and drops those of users who have left. @param {ReadonlySet<string>} online */
+    /** @param {string} user who has left */
+    drop(user: string): void;
+    /** Returns the inputs for the next tick, and drops those of users who are not online. @param {ReadonlySet<string>} online */
     take(online: ReadonlySet<string>): QueuedInput[];
     /** @returns {SavedInputs | undefined} */
     save(): SavedInputs | undefined;

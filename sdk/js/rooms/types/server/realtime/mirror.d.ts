@@ -33,7 +33,7 @@ export declare class Mirror {
      * @param {(topic: string, text: string) => void} warn @returns {object}
      */
     seal(warn: (topic: string, text: string) => void): object;
-    /** Call it after a function has failed. */
+    /** Call it after a function has failed. It finds the function's changes, so that `open` need not copy the other parts again. */
     discard(): void;
 }
 export {};
