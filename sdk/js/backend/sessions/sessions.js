@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { BROADCAST, EXCEPT, RESUMED, UNRELIABLE } from "../codec.js";
+import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, UNRELIABLE } from "../codec.js";
 import { HANDLED, SEQUENCE, SILENT } from "../tunnel/bodies.js";
 import { CloseError } from "../checks.js";
 import { sessionKey, splitSessionKey } from "./key.js";
@@ -223,10 +223,12 @@ export class RoomSessions {
 
     if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
     this.#unreliableBytes += size;
-    this.#room.enqueueUnreliable(() => {
+    const task = () => {
       this.#unreliableBytes -= size;
       return this.#handleMessage(channel, message);
-    });
+    };
+    if (this.#unreliableBytes + FRAGMENT > MAX_UNRELIABLE_BYTES) this.#room.enqueue(task); // the next one might not fit
+    else this.#room.enqueueUnreliable(task);
   }
 
   /**

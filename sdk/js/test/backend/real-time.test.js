@@ -39,8 +39,8 @@ test("ticks keep a fractional rate without drift, skip what they miss, and stop"
 
 test("with batch, unreliable messages wait for the next tick or handler, unless they are many", async (t) => {
   const { backend, room, pass } = await joined(t), seen = [];
-  const send = async (count) => {
-    for (let i = 0; i < count; i++) await backend.receive({ type: DATA, seq: 0, flags: UNRELIABLE, payload: Buffer.from("move") });
+  const send = async (count, size = 4) => {
+    for (let i = 0; i < count; i++) await backend.receive({ type: DATA, seq: 0, flags: UNRELIABLE, payload: Buffer.alloc(size) });
     await pass(1);
     return room.data;
   };
@@ -55,6 +55,10 @@ test("with batch, unreliable messages wait for the next tick or handler, unless 
   assert.deepEqual([room.data, await send(33), await send(1)], [6, 39, 39]);
   stop();
   assert.equal(await send(0), 40);
+
+  room.every(50, () => {}, { batch: true });
+  for (let i = 0; i < 20; i++) await send(1, 8000);
+  assert.equal(room.data, 60);
 });
 
 test("up to eight batched tickers of one interval share a phase", () => {

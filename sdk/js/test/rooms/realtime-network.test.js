@@ -255,6 +255,21 @@ test("no event is lost, repeated or reordered in an upgrade from a slower WebSoc
   assert.deepEqual([networkOf(ann).transport, world.sessions.length, ticks.length > 35, new Set(stepsOf(ticks))], ["webtransport", 1, true, new Set([1])]);
 });
 
+test("an event arrives if its room is deleted during an upgrade", async (t) => {
+  class Final extends Field {
+    over = event();
+    win = call(() => (this.over.send(), this.delete()));
+  }
+  const world = new World(t, Final), ann = await world.join("ann", ["websocket", "webtransport"]), over = t.mock.fn();
+  world.room.setAlarm = world.room.delete = () => {};
+  world.sessions[0].lag = 400;
+  ann.on("over", over);
+  await until(() => networkOf(ann).transport === "webtransport");
+  void ann.win();
+  await pass(1000);
+  assert.deepEqual([ann.error?.code, over.mock.callCount()], ["deleted", 1]);
+});
+
 test("a move during an upgrade repeats no event", async (t) => {
   class Noisy extends Field {
     ticked = event();

@@ -105,13 +105,21 @@ test("an input that is invalid, throws or refuses is dropped alone", async (t) =
   assert.equal(warnings.filter((line) => /arena\.walk: dropped an invalid value: input: /.test(line)).length, 1);
 });
 
-test("a refusal keeps the objects that the input has not changed", async (t) => {
-  const { ann, tick } = await open(t), seen = [];
-  actions = { tick: ({ state }) => void seen.push(state.second), refuse: ({ state }) => (state.first.trail.push(1), refuse("cooldown")) };
-  await tick();
-  ann.act("refuse");
-  await tick();
-  assert.deepEqual([seen[0] === seen[1], ann.state.first.trail, ann.state.players.ann], [true, [], { x: 0 }]);
+test("what a failed input writes late, or beside a list's items, never reaches a tick", async (t) => {
+  const { ann, tick } = await open(t, { allowFailures: true });
+  actions = {
+    tick: ({ state }) => void state.first.trail.push(1),
+    shadow: ({ state }) => (state.first.trail.push = 1, refuse("no")),
+    async late({ state: { second } }) {
+      await Promise.resolve();
+      second.trail.push("late");
+    },
+  };
+  for (const name of ["shadow", "late"]) {
+    ann.act(name);
+    await tick(2);
+  }
+  assert.deepEqual([ann.state.first.trail, ann.state.second.trail], [[1, 1, 1, 1], []]);
 });
 
 test("no input runs after its user's kick or the room's deletion in the same tick", async (t) => {

@@ -100,6 +100,7 @@ export class UpgradableSession {
     }
     const { events, ...rest } = this.#replaced ? parse(data) : {};
     this.#held.push(...events ?? []);
+    if ("deleted" in rest) this.#closeOthers(); // a closed link would ignore them
     this.#listener.receive(events ? JSON.stringify(rest) : data);
   }
 

@@ -73,15 +73,11 @@ export class Mirror {
     return this.#source = this.#sealPart(this.#root, "state", state, 0);
   }
 
-  /** Call it after a function has failed. It finds the function's changes, so that `open` need not copy the other parts again. */
+  /** Call it after a function has failed. No object is kept, because the function may write later, or may have written what `seal` cannot see. */
   discard() {
-    try {
-      this.seal(() => {});
-    } catch {
-      this.#root = { state: undefined };
-      this.#owner = {};
-      this.#source = undefined;
-    }
+    this.#root = { state: undefined };
+    this.#owner = {};
+    this.#source = undefined;
   }
 
   /** @param {any} frozen @param {any} old the mutable object in its place @returns {unknown} */

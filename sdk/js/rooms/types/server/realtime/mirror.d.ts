@@ -33,7 +33,7 @@ export declare class Mirror {
      * @param {(topic: string, text: string) => void} warn @returns {object}
      */
     seal(warn: (topic: string, text: string) => void): object;
-    /** Call it after a function has failed. It finds the function's changes, so that `open` need not copy the other parts again. */
+    /** Call it after a function has failed. No object is kept, because the function may write later, or may have written what `seal` cannot see. */
     discard(): void;
 }
 export {};
