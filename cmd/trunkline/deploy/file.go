@@ -34,7 +34,10 @@ type file struct {
 	domain, zone string // zone is optional, and may equal domain
 	email        string
 	hosts        []hostLine
-	backupDays   *int // nil unless the file sets it
+	backupDays   *int   // nil unless the file sets it
+	backupBucket string // optional
+	processes    processSettings
+	copies       []hostLine // the hosts that hold a copy of the database, if the file names any
 }
 
 // hostLine is one entry of the file's hosts.
@@ -80,7 +83,7 @@ func (f *file) parse(text string) error {
 	if err != nil {
 		return err
 	}
-	keys, err := mapping(root, "domain", "email", "hosts", "zone", "backups")
+	keys, err := mapping(root, "domain", "email", "hosts", "zone", "backups", "backup-bucket", "database", "processes", "memory")
 	if err != nil {
 		return err
 	}
@@ -104,7 +107,17 @@ func (f *file) parse(text string) error {
 	if f.backupDays, err = parseBackupDays(keys["backups"]); err != nil {
 		return err
 	}
-	return f.parseHosts(keys["hosts"])
+	if f.backupBucket, err = parseBackupBucket(keys["backup-bucket"]); err != nil {
+		return err
+	}
+	if f.processes, err = parseProcesses(keys["processes"], keys["memory"]); err != nil {
+		return err
+	}
+	if err := f.parseHosts(keys["hosts"]); err != nil {
+		return err
+	}
+	f.copies, err = parseCopies(keys["database"], f.hosts)
+	return err
 }
 
 func parseBackupDays(node *yaml.Node) (*int, error) {
