@@ -9,21 +9,22 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 )
 
-type deployFileFlag struct {
+type deployFileFlags struct {
 	File string `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+	Drop bool   `help:"Whether to go on even if the file lacks a host that serves the game, or its DNS zone."`
 }
 
-func (f deployFileFlag) runOnHosts(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {
+func (f deployFileFlags) runOnHosts(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {
 	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
-	cfg.File, cfg.BuildOutput = f.File, w.stderr
+	cfg.File, cfg.Drop, cfg.BuildOutput = f.File, f.Drop, w.stderr
 	cfg.Progress = func(line string) { _, _ = fmt.Fprintln(w.stdout, escapeControls(line)) }
 	return run(ctx, cfg)
 }
 
 // releaseFlags are common to the commands deploy and rollback.
 type releaseFlags struct {
-	deployFileFlag
+	deployFileFlags
 	Force    bool            `help:"Whether to stop the old backends without a rollout."`
 	Watch    server.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"TIME" default:"10s" zero:"invalid"`
 	Timeout  server.Duration `help:"Maximum time that a room may take to load and save." placeholder:"TIME" default:"2m" zero:"invalid"`
@@ -88,7 +89,7 @@ func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {
 }
 
 type restoreCommand struct {
-	deployFileFlag
+	deployFileFlags
 	setupFlags
 	SwitchStore bool   `help:"Whether to restore into the default database although the hosts use a DATABASE_URL."`
 	Backup      string `arg:"" optional:"" placeholder:"FILE" help:"Backup file on this computer, or the name of one on the first host. Without it, the command lists those."`

@@ -24,6 +24,9 @@ func TestDeployGrowsFromOneHostToThree(t *testing.T) {
 
 	game.list(withZone, "iad", "fra", "syd")
 	game.isRejected("deploy", w.address("fra")+":7432, but", "npm run deploy -- --move-store")
+	game.list("", "fra")
+	game.isRejected("deploy", "iad-1", "syd-1", "the DNS zone "+zone, "--drop", "Nothing was changed")
+	game.isRejected("rollback", "iad-1", "syd-1", "--drop", "Nothing was changed")
 	match.move()
 }
 

@@ -9,6 +9,7 @@
 //	shell.go       the SSH session that runs the functions in scripts
 //	host.go        one host, and what it reports
 //	fleet.go       all hosts, and the checks that compare them
+//	drops.go       the check that the file still has all parts of the game
 //	network.go     the DNS records and ports that the game needs
 //	names.go       the check of those records
 //	packages.go    Trunkline's Debian package
@@ -43,6 +44,7 @@ type Config struct {
 	Upgrade      bool // install the package even on hosts that have Trunkline
 	SkipDNSCheck bool
 	SkipTests    bool
+	Drop         bool // go on even if the file lacks a live host or the zone
 	StoreChange  StoreChange
 	Force        bool     // stop the old backends without a rollout
 	RolloutFlags []string // for 'trunkline rollout'
@@ -75,11 +77,10 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	// The tests run before the hosts are locked, so that they cannot delay a rollback.
-	if err := testGame(ctx, cfg, env.variables); err != nil {
-		return fmt.Errorf("%w\nNothing was changed", err)
-	}
 	return withFleet(ctx, cfg, f, true, func(ctx context.Context, hosts *fleet) error {
+		if err := checkAndTest(ctx, cfg, hosts, env.variables); err != nil {
+			return fmt.Errorf("%w\nNothing was changed", err)
+		}
 		d := newDeployment(cfg, hosts, env)
 		if err := d.check(ctx); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
@@ -88,7 +89,30 @@ func Run(ctx context.Context, cfg Config) error {
 	})
 }
 
-// Rollback returns all hosts to the previous release. After an interrupted deploy, it returns them to the last published one.
+// checkAndTest checks the hosts, so that a missing DNS record does not cost a run of the tests. It then runs those without the hosts' locks,
+// so that they cannot delay a rollback. The hosts may change meanwhile, so the caller must check them again.
+func checkAndTest(ctx context.Context, cfg Config, hosts *fleet, production variables) error {
+	if cfg.SkipTests {
+		return testGame(ctx, cfg, production) // only says so
+	}
+	env, err := readEnvironment(cfg)
+	if err != nil {
+		return err
+	}
+
+	var lines []string
+	quiet := *hosts
+	quiet.say = Config{Progress: func(line string) { lines = append(lines, line) }}.progress()
+	if err := newDeployment(cfg, &quiet, env).checkHosts(ctx); err != nil {
+		for _, line := range lines {
+			hosts.say("%s", line)
+		}
+		return err
+	}
+	return hosts.whileUnlocked(func() error { return testGame(ctx, cfg, production) })
+}
+
+// Rollback returns all reachable hosts to the previous release. After an interrupted deploy, it returns them to the last published one.
 func Rollback(ctx context.Context, cfg Config) error {
 	f, err := readFile(cfg.File)
 	if err != nil {
@@ -99,11 +123,16 @@ func Rollback(ctx context.Context, cfg Config) error {
 		if err := hosts.checkNotRestoring(); err != nil {
 			return err
 		}
+		if !cfg.Drop {
+			if err := hosts.checkDrops(); err != nil {
+				return fmt.Errorf("%w\nNothing was changed", err)
+			}
+		}
 		return newReleases(hosts.deployed(), cfg).rollBack()
 	})
 }
 
-// withFleet runs work while it holds the locks of all hosts.
+// withFleet runs work while it holds the locks of all hosts. Unless mayWait is set, it waits neither for a lock nor for a host that is down.
 func withFleet(ctx context.Context, cfg Config, f *file, mayWait bool, work func(context.Context, *fleet) error) error {
 	sessions, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -138,20 +167,19 @@ type deployment struct {
 }
 
 func newDeployment(cfg Config, f *fleet, env *environment) *deployment {
-	return &deployment{Config: cfg, fleet: f, env: env, nodes: newNodes(f, cfg.Upgrade), releases: newReleases(f, cfg), backups: newBackups(f)}
+	return &deployment{Config: cfg, fleet: f, env: env, nodes: newNodes(f, cfg), releases: newReleases(f, cfg), backups: newBackups(f)}
 }
 
 // check does everything that can fail without changing a host. That includes the builds.
 func (d *deployment) check(ctx context.Context) (err error) {
-	if err := d.fleet.checkNotRestoring(); err != nil {
+	if err := d.checkHosts(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(d.nodes.check(), d.env.resolve(d.fleet, d.StoreChange)); err != nil {
-		return err
+	var deployed envFile
+	if h := d.fleet.reference; h != nil {
+		deployed = h.env
 	}
-	if err := d.checkNetwork(ctx); err != nil {
-		return err
-	}
+	d.env.variables.warnOfLiterals(d.fleet.say, deployed)
 	d.fleet.say("Building the game")
 	if d.build, err = buildGame(ctx, filepath.Dir(d.File), d.fleet.file.zone, d.BuildOutput); err != nil {
 		return err
@@ -159,10 +187,23 @@ func (d *deployment) check(ctx context.Context) (err error) {
 	return d.uploadPackage(ctx)
 }
 
+func (d *deployment) checkHosts(ctx context.Context) error {
+	if err := d.fleet.checkNotRestoring(); err != nil {
+		return err
+	}
+	if err := errors.Join(d.nodes.check(), d.env.resolve(d.fleet, d.StoreChange)); err != nil {
+		return err
+	}
+	return d.checkNetwork(ctx)
+}
+
 func (d *deployment) checkNetwork(ctx context.Context) error {
 	needs := network{fleet: d.fleet, hasOwnDatabase: d.env.usesOwnDatabase()}
-	needs.print()
-	if err := needs.checkPorts(); err != nil || d.SkipDNSCheck {
+	err := needs.checkPorts()
+	if err != nil || needs.isNew() {
+		needs.print()
+	}
+	if err != nil || d.SkipDNSCheck {
 		return err
 	}
 	return needs.checkRecords(ctx, systemDNS{})
@@ -182,6 +223,9 @@ func (d *deployment) apply(ctx context.Context) error {
 	wanted, err := d.env.provide(d.fleet, d.StoreChange)
 	if err != nil {
 		return err
+	}
+	if h := d.fleet.reference; h != nil {
+		reportChanges(d.fleet.say, h.env, wanted[h])
 	}
 	// This precedes the first release, after which the deployment no longer counts as new.
 	if err := d.backups.schedule(); err != nil {

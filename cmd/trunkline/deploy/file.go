@@ -19,13 +19,21 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 )
 
-const exampleHost = "- { ssh: root@203.0.113.1, region: fra }"
+const (
+	exampleHost = "- { ssh: root@203.0.113.1, region: fra }"
+	// curlyQuotes are what a word processor makes of quotes.
+	curlyQuotes = "“”„‘’"
+)
 
 var (
 	// A region is one DNS label, with room for the suffix of a node's ID.
 	regionPattern  = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 	sshNamePattern = regexp.MustCompile(`^\w[\w.-]*$`)
-	domainProfile  = idna.New(idna.MapForLookup(), idna.VerifyDNSLength(true), idna.BidiRule())
+	// indentedKey matches a top-level key whose comment sign was removed without the space after it.
+	indentedKey   = regexp.MustCompile(`(?m)^[ \t]+(` + strings.Join(topKeys, "|") + `):`)
+	unindentedKey = regexp.MustCompile(`(?m)^\w+:`)
+	topKeys       = []string{"domain", "email", "hosts", "zone", "backups", "backup-bucket", "database", "processes", "memory"}
+	domainProfile = idna.New(idna.MapForLookup(), idna.VerifyDNSLength(true), idna.BidiRule())
 )
 
 // file is the content of deploy.yaml, after validation.
@@ -73,6 +81,9 @@ func readFile(path string) (*file, error) {
 
 	f := &file{path: path}
 	if err := f.parse(text); err != nil {
+		if at := indentedKey.FindStringSubmatchIndex(text); at != nil && unindentedKey.MatchString(text) {
+			err = lineError{strings.Count(text[:at[0]], "\n") + 1, fmt.Errorf("remove the indentation before %s", text[at[2]:at[3]])}
+		}
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return f, nil
@@ -83,7 +94,7 @@ func (f *file) parse(text string) error {
 	if err != nil {
 		return err
 	}
-	keys, err := mapping(root, "domain", "email", "hosts", "zone", "backups", "backup-bucket", "database", "processes", "memory")
+	keys, err := mapping(root, topKeys...)
 	if err != nil {
 		return err
 	}
@@ -185,7 +196,7 @@ func scalar(node *yaml.Node) string {
 	if node.Tag == "!!null" {
 		return ""
 	}
-	return usertext.Trim(node.Value)
+	return usertext.Trim(strings.Trim(usertext.Trim(node.Value), curlyQuotes))
 }
 
 func isEmpty(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && scalar(node) == "" }

@@ -37,6 +37,7 @@ func TestFileReadsTheSameHoweverItIsSaved(t *testing.T) {
 		"UTF-16":           asUTF16(cleanFile),
 		"document markers": "---\n" + cleanFile + "---\n",
 		"spelling":         strings.NewReplacer("game.example.com", `"Game.Example.com."`, "fra", "FRA", "root@", "ssh://root@").Replace(cleanFile),
+		"curly quotes":     strings.NewReplacer("game.example.com", "“game.example.com”", "you@example.com", "‘you@example.com’").Replace(cleanFile),
 		"block style":      head + "hosts:\n- ssh: root@203.0.113.1 # first\n  region: fra\nzone: play.example.com",
 	} {
 		f, err := readFile(saved(t, text))
@@ -86,6 +87,7 @@ func TestFileErrorsNameTheLine(t *testing.T) {
 		edit("fra", "fra, address: 127.0.0.1"):   "line 4: set address",
 		edit("  - ", "\t- "):                     "line 4",
 		edit("play.example.com", "example.com"):  "line 5: the domain must not be inside the zone",
+		edit("zone:", "\n\n zone:"):              "line 7: remove the indentation before zone",
 		cleanFile + "backups: daily\n":           "line 6: set backups",
 		cleanFile + "backups: -1\n":              "line 6: set backups",
 		cleanFile + "hosts: []\n":                "line 6: hosts is set twice",

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -39,9 +40,50 @@ func (f *fleet) connect(ctx context.Context, mayWait bool) error {
 		f.say("Connecting to %s (%s)", h, h.region)
 		errs = append(errs, h.wrap(h.connect(ctx, mayWait, f.say)))
 	}
+	if !mayWait {
+		errs = f.skipUnreachable(errs)
+	}
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+	return f.inspect()
+}
+
+// skipUnreachable takes each host's connection error, and removes the hosts that are down unless all are. It returns the other errors.
+func (f *fleet) skipUnreachable(errs []error) (others []error) {
+	if !slices.Contains(errs, nil) {
+		return errs
+	}
+	var reachable []*host
+	for i, h := range f.hosts {
+		if errors.Is(errs[i], errDisconnected) {
+			f.say("Warning: skipping %v. It keeps its release, so deploy again as soon as it is back.", errs[i])
+		} else {
+			reachable, others = append(reachable, h), append(others, errs[i])
+		}
+	}
+	f.hosts = reachable
+	return others
+}
+
+// whileUnlocked lets other deploys run during work, and then inspects the hosts again.
+func (f *fleet) whileUnlocked(work func() error) error {
+	if err := f.each(func(h *host) error { return h.call("unlock") }); err != nil {
+		return err
+	}
+	if err := work(); err != nil {
+		return err
+	}
+	for _, h := range f.hosts { // in order, so that two deploys cannot deadlock
+		h.status = nodeStatus{}
+		if err := h.call("lock", strconv.Itoa(lockWait)); err != nil {
+			return err
+		}
+	}
+	return f.inspect()
+}
+
+func (f *fleet) inspect() error {
 	if err := f.each((*host).inspect); err != nil {
 		return err
 	}

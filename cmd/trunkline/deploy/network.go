@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
 )
 
 const (
@@ -84,6 +86,21 @@ func (n network) nameServers() []*host {
 	return hosts[:min(len(hosts), maxNameServers)]
 }
 
+// isNew reports whether the records or the ports may differ from those of the last deploy.
+func (n network) isNew() bool {
+	f := n.fleet
+	lacksCertificate := len(missingCertificates(f.status(), f.file.certificateNames())) > 0
+	return n.hasOtherNodes() || f.first(func(h *host) bool {
+		return h.config.ordersCertificates() && lacksCertificate || !h.config.isExternal() && h.config.text("dns-zone") != f.file.zone
+	}) != nil
+}
+
+// hasOtherNodes reports whether the file adds a node to the cluster, or lacks one.
+func (n network) hasOtherNodes() bool {
+	return n.fleet.first(func(h *host) bool { return !h.isMember }) != nil ||
+		slices.ContainsFunc(n.fleet.cluster().Nodes, func(node admin.NodeStatus) bool { return n.fleet.withNode(node.NodeID) == nil })
+}
+
 func (n network) print() {
 	say := n.fleet.say
 	list := func(ports []port) string { return strings.Trim(fmt.Sprint(ports), "[]") }
@@ -91,6 +108,9 @@ func (n network) print() {
 		say("The game needs these DNS records:")
 		for _, record := range n.records() {
 			say("  %s", record)
+		}
+		if n.hasOtherNodes() && n.fleet.first(func(h *host) bool { return h.config.text("dns-zone") != "" }) != nil {
+			say("The hosts have changed, so update the zone's NS records too. A replacement host has a new name.")
 		}
 		say("It needs these ports:")
 		say("  on every host, from anywhere: %s", list(n.publicPorts()))

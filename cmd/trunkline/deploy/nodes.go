@@ -22,12 +22,13 @@ const (
 type nodes struct {
 	*fleet
 	toUpgrade map[*host]bool
+	mayDrop   bool
 }
 
-func newNodes(f *fleet, upgrade bool) *nodes {
-	n := &nodes{f, map[*host]bool{}}
+func newNodes(f *fleet, cfg Config) *nodes {
+	n := &nodes{f, map[*host]bool{}, cfg.Drop}
 	for _, h := range f.hosts {
-		n.toUpgrade[h] = upgrade && h.hasPackage
+		n.toUpgrade[h] = cfg.Upgrade && h.hasPackage
 	}
 	return n
 }
@@ -50,6 +51,9 @@ func (n *nodes) check() error {
 		}
 		return nil
 	})
+	if err == nil && !n.mayDrop {
+		err = n.checkDrops()
+	}
 
 	for _, node := range cluster.Nodes {
 		switch {

@@ -41,6 +41,8 @@ type shell struct {
 	mark   string
 	wait   func() error
 	errors bytes.Buffer // of ssh and sudo; complete once wait has returned
+
+	hasResponded bool
 }
 
 func script(name string) string {
@@ -134,17 +136,20 @@ func (s *shell) request(words []string, payload io.Reader, log func(string)) (st
 		_, err = io.Copy(s.in, payload)
 	}
 	if err != nil {
-		return "", s.disconnected()
+		_ = s.in.Close()
+		rest, _ := io.ReadAll(io.LimitReader(s.out, 4096))
+		return "", s.disconnected(strings.Fields(string(rest))...)
 	}
 
 	var lines []string
 	for {
 		line, err := s.out.ReadString('\n')
 		if err != nil {
-			return "", s.disconnected()
+			return "", s.disconnected(append(lines, line)...)
 		}
 		var status, size int
 		if _, err := fmt.Sscanf(line, s.mark+" %d %d\n", &status, &size); err == nil {
+			s.hasResponded = true
 			return s.readResult(words[0], status, size, lines)
 		}
 
@@ -174,9 +179,13 @@ func (s *shell) readResult(step string, status, size int, log []string) (string,
 	return "", errors.New("\n  " + strings.Join(log, "\n  "))
 }
 
-func (s *shell) disconnected() error {
+// disconnected shows the output only if no step has run. It is then from a forced command, which may name the user to log in as.
+func (s *shell) disconnected(output ...string) error {
 	s.close()
-	reason := strings.TrimSpace(strings.ReplaceAll(s.errors.String(), "\r", ""))
+	if s.hasResponded {
+		output = nil
+	}
+	reason := strings.TrimSpace(strings.ReplaceAll(s.errors.String(), "\r", "") + strings.Join(output, " "))
 	if strings.Contains(reason, "sudo") {
 		reason += "; log in as root, or as a user whose sudo needs no password"
 	}

@@ -113,3 +113,43 @@ func (e envFile) with(v variables) envFile {
 	}
 	return envFile(text.String())
 }
+
+func (e envFile) names() (names []string) {
+	for line := range strings.Lines(string(e)) {
+		if parts := assignment.FindStringSubmatch(strings.TrimSpace(line)); parts != nil {
+			names = append(names, parts[1])
+		}
+	}
+	return names
+}
+
+// reportChanges names the variables that differ, without their values.
+func reportChanges(say progress, before, after envFile) {
+	names := slices.Concat(before.names(), after.names())
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		old, value := before.get(name), after.get(name)
+		switch {
+		case old == value:
+		case old == "":
+			say("Adding the variable %s", name)
+		case value == "":
+			say("Removing the variable %s", name)
+		default:
+			say("Changing the variable %s", name)
+		}
+	}
+}
+
+// warnOfLiterals warns of values that were probably not meant literally, unless the hosts already have them.
+func (v variables) warnOfLiterals(say progress, deployed envFile) {
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		switch value := v[name]; {
+		case value == deployed.get(name):
+		case strings.Contains(value, `\n`):
+			say(`Warning: the \n in %s stays a backslash and an n. Encode a value with line breaks in base64.`, name)
+		case value != strings.Trim(value, curlyQuotes):
+			say("Warning: the curly quotes around %s are part of its value. Use straight quotes.", name)
+		}
+	}
+}

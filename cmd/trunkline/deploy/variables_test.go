@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -39,5 +40,18 @@ func TestEnvFileKeepsWhatNeedsNoChange(t *testing.T) {
 	}
 	if again := got.with(change); again != got || got.get("ODD") != change["ODD"] {
 		t.Errorf("a second change gives:\n%s", again)
+	}
+}
+
+func TestChangedVariablesAreNamedWithoutValues(t *testing.T) {
+	var said []string
+	say := Config{Progress: func(line string) { said = append(said, line) }}.progress()
+	before, v := envFile("SAME=\"a\\\\n\"\nOLD=hunter1\nGONE=hunter1\n"), variables{"SAME": `a\n`, "OLD": `hunter\n`, "GONE": "", "NEW": "“hunter”"}
+	reportChanges(say, before, before.with(v))
+	v.warnOfLiterals(say, before)
+
+	want := []string{"Removing the variable GONE", "Adding the variable NEW", "Changing the variable OLD", "Warning: the curly quotes around NEW", `Warning: the \n in OLD`}
+	if !slices.EqualFunc(said, want, strings.HasPrefix) || strings.Contains(strings.Join(said, ""), "hunter") {
+		t.Errorf("got %q", said)
 	}
 }

@@ -1,9 +1,21 @@
 # shellcheck shell=bash disable=SC2154
 # Installs, configures and starts the host's node.
 
+# apt's lock timeout does not cover the package lists, which cloud-init may be updating on a new host.
+apt_update() {
+  local end=$((SECONDS + 300))
+  until quietly apt-get update -q 2>"$work/apt"; do
+    if ((SECONDS > end)) || ! grep -q 'Could not get lock' "$work/apt"; then
+      cat "$work/apt" >&2
+      return 1
+    fi
+    sleep 2
+  done
+}
+
 apt_install() {
   export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
-  quietly apt-get update -q
+  apt_update
   quietly apt-get install -qy --no-install-recommends -o DPkg::Lock::Timeout=300 -o DPkg::Options::=--force-confold "$@"
 }
 

@@ -24,6 +24,8 @@ lock() {
   flock --wait "$1" 9 || fail "another deploy or rollback is running on this host; try again when it has finished"
 }
 
+unlock() { flock --unlock 9; }
+
 # serve MARK SECONDS handles requests until the connection closes or is idle for SECONDS. A request is a line with a function and its
 # arguments, each escaped for printf and prefixed with "=". The function's standard error is sent as it is written. Then follow a line with
 # MARK, the exit status and the size of the standard output, and that output.

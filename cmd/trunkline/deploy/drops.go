@@ -1,0 +1,46 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// checkDrops fails if the file lacks a part of the running game, as an outdated copy does.
+func (f *fleet) checkDrops() error {
+	var list admin.BackendList
+	if running := f.first(func(h *host) bool { return h.status.Ready }); running != nil {
+		if err := running.query(&list, "backends"); err != nil {
+			return err
+		}
+	}
+	dropped := slices.Concat(f.droppedBackends(list.Backends), f.droppedZones())
+	if len(dropped) == 0 {
+		return nil
+	}
+	return fmt.Errorf("this would take parts of the live game out of service:\n  %s\n"+
+		"If %s is outdated, update it. To go on without them, repeat the command with --drop", strings.Join(dropped, "\n  "), f.file.path)
+}
+
+// droppedBackends skips those whose node is gone, that an earlier --drop has drained, or that no deploy has started.
+func (f *fleet) droppedBackends(backends []admin.Backend) (dropped []string) {
+	for _, b := range backends {
+		_, err := time.Parse(releaseNameLayout, releaseOf(b.BackendName))
+		if err == nil && b.App == appID && b.NodeID != "" && !b.Draining && !f.isListed(b) {
+			dropped = append(dropped, fmt.Sprintf("the backend %q, whose host is not listed or not reachable", b.BackendName))
+		}
+	}
+	return dropped
+}
+
+func (f *fleet) droppedZones() (dropped []string) {
+	for _, h := range f.hosts {
+		if zone, _ := h.config.block["dns-zone"].(string); zone != "" && zone != f.file.zone && !h.config.isExternal() {
+			dropped = append(dropped, "the DNS zone "+zone)
+		}
+	}
+	return slices.Compact(dropped)
+}

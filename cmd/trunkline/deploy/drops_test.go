@@ -1,0 +1,66 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+func TestOnlyAServingBackendOfAnUnlistedHostCountsAsDropped(t *testing.T) {
+	fra := hostAt("192.0.2.1", "")
+	fra.nodeID = "fra-1"
+	dropped := fleetOf(fra).droppedBackends([]admin.Backend{
+		{App: appID, BackendName: "20270101-000000-fra-1", NodeID: "syd-1"},
+		{App: appID, BackendName: "20270101-000000-iad-1", NodeID: "iad-1"},
+		{App: appID, BackendName: "20270101-000000-syd-1", NodeID: "syd-1", Draining: true},
+		{App: appID, BackendName: "20270101-000000-gru-1"},
+		{App: appID, BackendName: "the-operators-own-worker", NodeID: "syd-1"},
+		{App: "another", BackendName: "20270101-000000-syd-1", NodeID: "syd-1"},
+	})
+	if len(dropped) != 1 || !strings.Contains(dropped[0], "iad-1") {
+		t.Errorf("got %q", dropped)
+	}
+}
+
+func TestZoneIsDroppedOnlyOnRequest(t *testing.T) {
+	h := hostAt("192.0.2.1", "")
+	h.config.block = settings{"dns-zone": "play.example.com"}
+	for zone, isDropped := range map[string]bool{"play.example.com": false, "": true, "other.example.com": true} {
+		f := fleetOf(h)
+		f.file.zone = zone
+		if err := newNodes(f, Config{}).check(); (err != nil) != isDropped || isDropped && !strings.Contains(err.Error(), "zone play.example.com") {
+			t.Errorf("with the zone %q: got %v", zone, err)
+		}
+		if err := newNodes(f, Config{Drop: true}).check(); err != nil {
+			t.Errorf("with the zone %q and --drop: got %v", zone, err)
+		}
+	}
+}
+
+func TestRollbackSkipsHostsThatAreDownUnlessAllAre(t *testing.T) {
+	down, locked := fmt.Errorf("host: %w", errDisconnected), errors.New("locked")
+	f := fleetOf(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", ""), hostAt("192.0.2.3", ""))
+	if errs := f.skipUnreachable([]error{down, down, down}); len(errs) != 3 || len(f.hosts) != 3 {
+		t.Errorf("with all hosts down: got %v and %v", errs, f.hosts)
+	}
+	if err := errors.Join(f.skipUnreachable([]error{down, nil, locked})...); err.Error() != "locked" || fmt.Sprint(f.hosts) != "[192.0.2.2 192.0.2.3]" {
+		t.Errorf("got %v and %v", err, f.hosts)
+	}
+}
+
+func TestForcedCommandsAdviceIsShown(t *testing.T) {
+	const advice = `Please login as the user "admin"`
+	for _, end := range []string{"exit 142", "head -n 1 >/dev/null; sleep 0.1"} {
+		s, err := openShell(t.Context(), exec.Command("sh", "-c", `echo "$0"; `+end, advice))
+		if err != nil {
+			t.Skip(err)
+		}
+		if _, err := s.run("lock", "0"); !errors.Is(err, errDisconnected) || !strings.Contains(err.Error(), advice) {
+			t.Errorf("%s: got %v", end, err)
+		}
+	}
+}
