@@ -29,6 +29,8 @@ const XMAX_REFUSALS = ["42703", "0A000", "42501"];
  * a room. The suffix adds no row and needs no privilege. Behind PgBouncer, a separate statement could reach another server.
  */
 export const ON_PRIMARY = " UNION ALL SELECT NULL WHERE set_config('transaction_read_only', 'off', true) = 'on'";
+/** The error codes with which a read-only server refuses a write and ON_PRIMARY, respectively. */
+export const READ_ONLY_CODES = ["25006", "25001"];
 
 /**
  * The SQL that turns the JSON list of calls in $2 into rows. The prefix in $1 is a column, so that the planner looks up whole keys and

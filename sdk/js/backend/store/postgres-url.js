@@ -6,11 +6,18 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import tls from "node:tls";
 import { identityCheckFor } from "../network/identity.js";
+import { TARGETS } from "./postgres-hosts.js";
 
 /** @typedef {Record<string, string | undefined>} Parameters */
+/**
+ * One host's options for a Client of pg, with the values of `ssl` in the order in which to try them.
+ * @typedef {{ host: string, port?: string, sslnegotiation?: string, sslChoices: (tls.ConnectionOptions | false)[] }} Server
+ */
 
-const URL_PATTERN = /^postgres(?:ql)?:\/\/(?:([^/:]*)(?::([^/]*))?@)?(\[[^\]/]+\]|[^/?:@]*)(?::(\d*))?(?:\/([^?@]*))?(?:\?([^@]*))?$/;
-const URL_ADVICE = 'use postgres://USER:PASSWORD@HOST:PORT/DATABASE with a single host, and percent-encode any of "@/?#%" in its parts';
+const URL_PATTERN = /^postgres(?:ql)?:\/\/(?:([^/:]*)(?::([^/]*))?@)?([^/?@]*)(?:\/([^?@]*))?(?:\?([^@]*))?$/;
+const ADDRESS_PATTERN = /^(\[[^\]]+\]|[^:]*)(?::(\d*))?$/;
+const DEFAULT_PORT = "5432";
+const URL_ADVICE = 'use postgres://USER:PASSWORD@HOST:PORT/DATABASE with commas between several hosts, and percent-encode any of "@/?#%" in its parts';
 const SSL_MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
 /** Ignoring one of these would select another database or weaken a check. */
 const UNSUPPORTED = ["service", "passfile", "require_auth", "hostaddr", "sslcrl"];
@@ -18,33 +25,49 @@ const UNSUPPORTED = ["service", "passfile", "require_auth", "hostaddr", "sslcrl"
 const VARIABLES = {
   host: "PGHOST", options: "PGOPTIONS", connect_timeout: "PGCONNECT_TIMEOUT", channel_binding: "PGCHANNELBINDING",
   sslmode: "PGSSLMODE", sslrootcert: "PGSSLROOTCERT", sslcert: "PGSSLCERT", sslkey: "PGSSLKEY", sslpassword: "PGSSLPASSWORD",
-  sslnegotiation: "PGSSLNEGOTIATION",
+  sslnegotiation: "PGSSLNEGOTIATION", target_session_attrs: "PGTARGETSESSIONATTRS",
 };
 
 /** @param {string} problem */
 const invalid = (problem) => new TypeError(`invalid database URL: ${problem}`);
 
 /**
- * Returns the options for a Client of pg, the values of its `ssl` option in the order in which to try them, and the URL's connect_timeout.
+ * Returns the options for a Client of pg that all hosts share, those of each host, and the URL's target_session_attrs and connect_timeout.
  * @param {string} url
  */
 export function parsePostgresURL(url) {
   const given = parametersOf(url);
-  const { host = "localhost", port, user, password, dbname, application_name, channel_binding = "prefer", connect_timeout = "0" } = given;
+  const { user, password, dbname, application_name, channel_binding = "prefer", connect_timeout = "0" } = given;
 
   const unsupported = UNSUPPORTED.find((name) => given[name]);
   if (unsupported) throw invalid(`the pg driver does not support ${unsupported}, so remove it`);
-  if (host.includes(",")) throw invalid("the pg driver supports only one host, so use a name that points to the primary");
-  if (port && !(Number(port) >= 1 && Number(port) <= 65535)) throw invalid("the port must be between 1 and 65535");
   if (!["disable", "prefer", "require"].includes(channel_binding)) throw invalid("channel_binding must be disable, prefer or require");
   if (!/^\d+$/.test(connect_timeout)) throw invalid("connect_timeout must be a number of seconds");
 
-  const sslChoices = host.startsWith("/") ? [false] : sslChoicesFor(host, given);
+  const servers = addressesOf(given).map(({ host, port }) => {
+    if (port && !(Number(port) >= 1 && Number(port) <= 65535)) throw invalid("the port must be between 1 and 65535");
+    const sslChoices = host.startsWith("/") ? [/** @type {const} */ (false)] : sslChoicesFor(host, given);
+    return { host, port, sslnegotiation: sslChoices[0] ? given.sslnegotiation : "postgres", sslChoices };
+  });
+  // Released SDKs ignore this parameter with a single host, so such URLs must keep working.
+  const target = servers.length > 1 && given.target_session_attrs || "any";
+  if (!Object.hasOwn(TARGETS, target)) throw invalid(`target_session_attrs must be one of ${Object.keys(TARGETS).join(", ")}`);
+
   const client = {
-    host, port, user, password, database: dbname ?? given.database, application_name, options: serverOptions(given),
-    sslnegotiation: sslChoices[0] ? given.sslnegotiation : "postgres", enableChannelBinding: channel_binding === "require",
+    user, password, database: dbname ?? given.database, application_name, options: serverOptions(given),
+    enableChannelBinding: channel_binding === "require",
   };
-  return { client, sslChoices, connectTimeoutMs: Number(connect_timeout) * 1000 };
+  return { client, servers, target, connectTimeoutMs: Number(connect_timeout) * 1000 };
+}
+
+/** Pairs the hosts with the ports. A single port applies to all hosts, and an empty item is the default. @param {Parameters} given */
+function addressesOf({ host = "", port }) {
+  const hosts = host.split(",").map((name) => name || "localhost");
+  if (hosts.length === 1) return [{ host: hosts[0], port }];
+
+  const ports = (port ?? process.env.PGPORT ?? "").split(",");
+  if (ports.length > 1 && ports.length !== hosts.length) throw invalid(`it has ${hosts.length} hosts, so give one port or ${hosts.length}`);
+  return hosts.map((name, i) => ({ host: name, port: (ports[i] ?? ports[0]) || DEFAULT_PORT }));
 }
 
 /** Merges the environment, the URL's parts and its query, of which the last wins. @param {string} url @returns {Parameters} */
@@ -52,8 +75,12 @@ function parametersOf(url) {
   const match = typeof url === "string" && URL_PATTERN.exec(url.trim());
   if (!match) throw invalid(URL_ADVICE);
 
-  const [, user, password, host, port, dbname, query = ""] = match;
-  const parts = Object.entries({ user, password, host: host.replace(/^\[|\]$/g, ""), port, dbname });
+  const [, user, password, authority, dbname, query = ""] = match;
+  const addresses = authority.split(",").map((address) => ADDRESS_PATTERN.exec(address));
+  if (addresses.includes(null)) throw invalid(URL_ADVICE);
+
+  const host = addresses.map((address) => address?.[1].replace(/^\[|\]$/g, "")).join(), port = addresses.map((address) => address?.[2]).join();
+  const parts = Object.entries({ user, password, host, port, dbname });
   // URLSearchParams would turn a plus sign into a space.
   const pairs = query.split("&").map((pair) => /^ssl=(true|1)$/.test(pair) ? ["sslmode", "require"] : pair.split(/=(.*)/s));
   const variables = Object.entries(VARIABLES).map(([name, variable]) => [name, process.env[variable]]);

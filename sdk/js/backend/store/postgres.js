@@ -4,7 +4,7 @@ import { checkText, warnOnce, warnUnknownKeys } from "../checks.js";
 import { refuseHiddenLocation } from "./location.js";
 import { allowPeeks } from "./peek.js";
 import { Batches } from "./postgres-batches.js";
-import { CallRunner, ON_PRIMARY, asBuffer } from "./postgres-calls.js";
+import { CallRunner, ON_PRIMARY, READ_ONLY_CODES, asBuffer } from "./postgres-calls.js";
 import { abandon, cancelIfAbandoned } from "./postgres-cancel.js";
 import { queryNamed } from "./postgres-named.js";
 import { Queue } from "../collections/queue.js";
@@ -29,8 +29,7 @@ const TABLE_PATTERN = /^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$/;
 /** The most times that a statement is repeated after serialization failures, which occur at isolation levels above READ COMMITTED. */
 const MAX_SERIALIZATION_FAILURES = 100;
 const PREPARE_TIMEOUT_MS = 10_000;
-/** The error codes with which a read-only server refuses a write and ON_PRIMARY, respectively. */
-const READ_ONLY_CODES = ["25006", "25001"];
+const PRIMARY_ADVICE = "connect to the primary, or list all hosts in the URL and add target_session_attrs=read-write";
 
 /** @param {string} table the quoted name */
 const statements = (table) => ({
@@ -226,7 +225,7 @@ async function queryNow(pool, text, values, { named = false } = {}) {
       if (rolledBack && failures < MAX_SERIALIZATION_FAILURES) failures++;
       else if (!READ_ONLY_CODES.includes(code)) throw cause;
       else if (discarded < maxDiscarded) discarded++;
-      else throw new SetupError("the server is a standby or read-only, so its data may be stale; connect to the primary", { cause });
+      else throw new SetupError(`the server is a standby or read-only, so its data may be stale; ${PRIMARY_ADVICE}`, { cause });
     }
   }
 }

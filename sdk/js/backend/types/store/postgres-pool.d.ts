@@ -1,6 +1,6 @@
 /**
  * Returns a Pool for postgresBucket, with timeouts. The URL means the same as for `psql` and `trunkline store`, including sslmode,
- * sslrootcert and channel_binding. An invalid URL throws a TypeError.
+ * sslrootcert, channel_binding, and several hosts with target_session_attrs. An invalid URL throws a TypeError.
  * @template Pool
  * @param {{ Pool: new (options: any) => Pool, Client: new (options: any) => unknown }} pg the default export of the pg package
  * @param {string} url such as postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full

@@ -1,0 +1,116 @@
+// Opens a Pool of pg for a URL with several hosts, which follows the host that matches target_session_attrs.
+
+import { READ_ONLY_CODES } from "./postgres-calls.js";
+import { isTimeout } from "./postgres-cancel.js";
+import { rejectsTransport } from "./postgres-client.js";
+import { Host, HostSelector } from "./postgres-hosts.js";
+/** @import { ClientClass } from "./postgres-client.js" */
+/** @import { Choice, Session } from "./postgres-hosts.js" */
+/** @import { Server } from "./postgres-url.js" */
+
+const SESSION_SQL = "SELECT pg_catalog.pg_is_in_recovery()::text AS standby, pg_catalog.current_setting('transaction_read_only') AS read_only";
+
+/** @param {any} client @returns {Promise<Session>} */
+async function sessionOf(client) {
+  const { rows: [row] } = await client.query(SESSION_SQL);
+  return { standby: row.standby === "true", readOnly: row.read_only === "on" };
+}
+
+/** Holds the options with which a Client connects to one host. */
+class Endpoint {
+  /** @type {Record<string, unknown>} */
+  options;
+  #Client;
+  #choices;
+  #timeoutMs;
+
+  /** @param {ClientClass} Client @param {Server} server @param {Record<string, any>} config @param {number} timeoutMs */
+  constructor(Client, { sslChoices, ...address }, config, timeoutMs) {
+    this.#Client = Client;
+    this.#choices = sslChoices.map((ssl) => ({ ...address, ssl, ...config }));
+    this.#timeoutMs = timeoutMs;
+    [this.options] = this.#choices;
+    this.name = `${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
+  }
+
+  /** Inspects a temporary connection. With sslmode=prefer or allow, it also finds out whether to use TLS. */
+  inspect() {
+    const [first, second] = this.#choices;
+    return this.#inspectWith(first).catch((error) => second && rejectsTransport(error) ? this.#inspectWith(second) : Promise.reject(error));
+  }
+
+  /** @param {Record<string, unknown>} options */
+  async #inspectWith(options) {
+    const client = new this.#Client({ ...options, connectionTimeoutMillis: this.#timeoutMs, query_timeout: this.#timeoutMs });
+    client.on("error", () => {}); // the pending call fails too
+    try {
+      await client.connect();
+      const session = await sessionOf(client);
+      this.options = options;
+      return session;
+    } finally {
+      client.end();
+    }
+  }
+}
+
+/**
+ * Returns a Pool, and the function that must replace its `connect`.
+ * @param {{ Pool: new (options: any) => any, Client: ClientClass }} driver
+ * @param {{ servers: Server[], target: string, timeoutMs: number }} hosts the timeout applies to each host
+ * @param {Record<string, any>} config
+ */
+export function openFailoverPool(driver, { servers, target, timeoutMs }, config) {
+  const endpoints = servers.map((server) => new Endpoint(driver.Client, server, config, timeoutMs));
+  const hosts = endpoints.map((endpoint) => new Host(endpoint.name, () => endpoint.inspect()));
+  const selector = new HostSelector(hosts, target);
+  /** The errors of new connections, as opposed to those of the pool itself. @type {WeakSet<object>} */
+  const connectErrors = new WeakSet();
+
+  class Client extends driver.Client {
+    /** @type {Choice | undefined} */
+    choice = selector.choice;
+
+    constructor() {
+      super(endpoints[selector.choice ? hosts.indexOf(selector.choice.host) : 0].options);
+      this.on("error", () => selector.distrust(this.choice?.host));
+    }
+
+    /** @param {(error?: unknown) => void} done */
+    connect(done) {
+      this.#connectAndCheck().then(() => done(), (error) => {
+        selector.distrust(this.choice?.host);
+        connectErrors.add(error);
+        this.end();
+        done(error);
+      });
+    }
+
+    async #connectAndCheck() {
+      if (!this.choice) throw new Error("the database's host has just failed");
+      await super.connect();
+      if (!this.choice.accepts(await sessionOf(this))) throw new Error(`${this.choice.host.name} no longer matches target_session_attrs=${target}`);
+    }
+  }
+
+  const pool = new driver.Pool({ ...config, Client }), connectOnce = pool.connect.bind(pool);
+  pool.on("release", (/** @type {any} */ error, /** @type {Client} */ client) => {
+    if (isTimeout(error) || READ_ONLY_CODES.includes(error?.code)) selector.distrust(client.choice?.host);
+  });
+
+  async function connect() {
+    for (let searched = false; ;) {
+      try {
+        const client = await connectOnce();
+        if (client.choice.host === selector.lastHost) return client;
+        client.release(true);
+      } catch (error) {
+        // The pool wraps the error of a connection that has timed out.
+        if (searched || !connectErrors.has(Object(error)) && !connectErrors.has(Object(error).cause)) throw error;
+        searched = true;
+        await selector.choose();
+      }
+    }
+  }
+  return { pool, connect };
+}

@@ -1,0 +1,140 @@
+// Selects one of a database URL's hosts by libpq's rules. libpq tries them in turn for each connection, so every connection would wait for
+// a dead first host. Here they are probed concurrently, and the choice stands until it fails.
+
+/** @typedef {{ standby: boolean, readOnly: boolean }} Session */
+/** @typedef {(session: Session) => boolean} Requirement */
+/** @typedef {{ host: Host, accepts: Requirement }} Choice */
+
+/** How long a host that has not responded keeps its precedence. A probe takes up to 8 round trips. */
+const HEAD_START_MS = 3000;
+/** While a search waits for one host, it probes the others at this interval, because one of them may be promoted. */
+const PROBE_INTERVAL_MS = 1000;
+const POLL_MS = 250;
+
+/** The values of target_session_attrs, each with the requirement of every pass over the hosts. @type {Record<string, Requirement[]>} */
+export const TARGETS = {
+  any: [() => true],
+  "read-write": [(session) => !session.readOnly],
+  "read-only": [(session) => session.readOnly],
+  primary: [(session) => !session.standby],
+  standby: [(session) => session.standby],
+  "prefer-standby": [(session) => session.standby, () => true],
+};
+
+/** pg's timeouts have no code. @param {any} error */
+const hasTimedOut = (error) => /^(timeout expired|Query read timeout)$/.test(error.message);
+
+/**
+ * Reports whether the next host may be tried: after a network error, or while the server starts or stops. As in libpq, a failed login or
+ * TLS handshake ends the search.
+ * @param {any} error
+ */
+const isUnavailable = (error) => /^(57P0|E(?!RR))/.test(error.code) || hasTimedOut(error) || /^Connection terminated/.test(error.message);
+
+/** One of the URL's hosts, with the result of its last probe. */
+export class Host {
+  /** @type {{ session?: Session, error?: any } | undefined} */
+  result;
+  /** @type {Promise<void> | undefined} */
+  probing;
+  #probedAt = -Infinity;
+  #timedOut = false;
+  #inspect;
+
+  /** @param {string} name @param {() => Promise<Session>} inspect connects and disconnects, within a time limit */
+  constructor(name, inspect) {
+    this.name = name;
+    this.#inspect = inspect;
+  }
+
+  /** Whether later hosts must wait for this one's result. */
+  get hasHeadStart() {
+    return !this.result && !this.#timedOut && performance.now() - this.#probedAt < HEAD_START_MS;
+  }
+
+  get endsSearch() {
+    return Boolean(this.result?.error) && !isUnavailable(this.result?.error);
+  }
+
+  get isProbeDue() {
+    return !this.endsSearch && performance.now() - this.#probedAt >= PROBE_INTERVAL_MS;
+  }
+
+  probe() {
+    if (this.probing) return;
+    this.#probedAt = performance.now();
+    this.probing = this.#inspect().then((session) => this.#finish({ session }), (error) => this.#finish({ error }));
+  }
+
+  /** @param {{ session?: Session, error?: any }} result */
+  #finish(result) {
+    this.result = result;
+    this.#timedOut = Boolean(result.error) && hasTimedOut(result.error);
+    this.probing = undefined;
+  }
+
+  toString() {
+    const { session, error } = this.result ?? {};
+    if (!session) return `${this.name}: ${error.message || error.code}`;
+    return `${this.name} is ${session.standby ? "a standby" : session.readOnly ? "a read-only primary" : "a writable primary"}`;
+  }
+}
+
+export class HostSelector {
+  /** Where new connections go. It is undefined until a search succeeds, and after `distrust`. @type {Choice | undefined} */
+  choice;
+  /** The host of the last choice. @type {Host | undefined} */
+  lastHost;
+  #hosts;
+  #target;
+  /** @type {Promise<void> | undefined} */
+  #searching;
+
+  /** @param {Host[]} hosts @param {string} target a key of TARGETS */
+  constructor(hosts, target) {
+    this.#hosts = hosts;
+    this.#target = target;
+  }
+
+  /** Makes the next connection search again, if this host is the current choice. @param {Host | undefined} host */
+  distrust(host) {
+    if (host === this.choice?.host) this.choice = undefined;
+  }
+
+  /** Resolves when there is a choice. Concurrent callers share one search. */
+  async choose() {
+    if (!this.choice) await (this.#searching ??= this.#search().finally(() => this.#searching = undefined));
+  }
+
+  async #search() {
+    for (const host of this.#hosts) {
+      host.result = undefined;
+      host.probe();
+    }
+
+    while (!(this.choice = this.#decide())) {
+      for (const host of this.#hosts) if (host.isProbeDue) host.probe();
+      let timer;
+      await Promise.race([new Promise((resolve) => timer = setTimeout(resolve, POLL_MS)), ...this.#hosts.flatMap((host) => host.probing ?? [])]);
+      clearTimeout(timer);
+    }
+    this.lastHost = this.choice.host;
+  }
+
+  /** Returns undefined if it needs more results, and throws if no host is suitable. @returns {Choice | undefined} */
+  #decide() {
+    const last = this.#hosts.find((host) => host.endsSearch);
+    const hosts = last ? this.#hosts.slice(0, this.#hosts.indexOf(last) + 1) : this.#hosts;
+    for (const accepts of TARGETS[this.#target].slice(0, last ? 1 : undefined)) {
+      for (const host of hosts) {
+        if (host.hasHeadStart) return undefined;
+        if (host.result?.session && accepts(host.result.session)) return { host, accepts };
+      }
+    }
+    if (hosts.some((host) => !host.result)) return undefined;
+
+    if (!last) throw new Error(`no host matches target_session_attrs=${this.#target} (${hosts.join("; ")})`);
+    const cause = last.result?.error;
+    throw Object.assign(new Error(String(last), { cause }), { code: cause.code });
+  }
+}

@@ -1,0 +1,71 @@
+// test/postgres compares the choice of a host with psql's on real servers.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Host, HostSelector } from "../../backend/store/postgres-hosts.js";
+import { until } from "../clock.js";
+
+const TIMEOUT_MS = 5000, DISTANT_MS = 8 * 300;
+const primary = { standby: false, readOnly: false }, standby = { standby: true, readOnly: true };
+const dead = () => ({ ms: TIMEOUT_MS, error: new Error("timeout expired") });
+const failing = (code) => ({ ms: 1, error: Object.assign(new Error(`failed with ${code}`), { code }) });
+
+/** Each server responds to a probe after `ms`, with the `session` or `error` that it had at the probe's start. */
+function selectorOf(target, servers) {
+  return new HostSelector(servers.map((server, i) => new Host(`h${i + 1}`, async () => {
+    const { ms, session, error } = server;
+    server.probes = (server.probes ?? 0) + 1;
+    await new Promise((resolve) => setTimeout(resolve, ms));
+    if (!session) throw error;
+    return session;
+  })), target);
+}
+
+async function search(selector) {
+  const start = Date.now();
+  let found;
+  selector.distrust(selector.lastHost);
+  selector.choose().then(() => found = selector.choice.host.name, (error) => found = error.message);
+  await until(() => found);
+  return [found, Date.now() - start];
+}
+
+test("a distant first host keeps its precedence, and a dead one delays only the first search", async () => {
+  const servers = [{ ms: DISTANT_MS, session: primary }, { ms: 1, session: primary }], selector = selectorOf("read-write", servers);
+  assert.deepEqual(await search(selector), ["h1", DISTANT_MS]);
+
+  Object.assign(servers[0], dead(), { session: undefined });
+  const [found, ms] = await search(selector);
+  assert.ok(found === "h2" && ms >= 3000 && ms <= 3250, `${found} after ${ms} ms`);
+  await until(() => Date.now() > 1_800_000_000_000 + DISTANT_MS + TIMEOUT_MS - 1);
+  assert.deepEqual(await search(selector), ["h2", 1]);
+});
+
+test("a search that waits for a dead host notices a promotion", async () => {
+  const servers = [dead(), { ms: 10, session: standby }], selector = selectorOf("read-write", servers);
+  assert.deepEqual(await search(selector), ["no host matches target_session_attrs=read-write (h1: timeout expired; h2 is a standby)", TIMEOUT_MS]);
+
+  setTimeout(() => servers[1].session = primary, 500);
+  const [found, ms] = await search(selector);
+  assert.ok(found === "h2" && ms < 1500, `${found} after ${ms} ms`);
+});
+
+test("only an unavailable host is skipped", async () => {
+  const searchAfter = async (code) => (await search(selectorOf("any", [failing(code), { ms: 0, session: primary }])))[0];
+  for (const code of ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "57P03"]) assert.equal(await searchAfter(code), "h2");
+  for (const code of ["28P01", "3D000", "53300", "ERR_TLS_CERT_ALTNAME_INVALID"]) assert.equal(await searchAfter(code), `h1: failed with ${code}`);
+});
+
+test("a failed login does not hide an earlier host that is slow, and is not repeated", async () => {
+  const servers = [{ ms: 4500, session: primary }, failing("28P01")];
+  assert.deepEqual(await search(selectorOf("any", servers)), ["h1", 4500]);
+  assert.equal(servers[1].probes, 1);
+});
+
+test("connections share one search, and its choice", async () => {
+  const server = { ms: 10, session: primary }, selector = selectorOf("any", [server, dead()]);
+  selector.choose();
+  await search(selector);
+  await selector.choose();
+  assert.equal(server.probes, 1);
+});
