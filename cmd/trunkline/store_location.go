@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/storecopy"
@@ -79,7 +80,11 @@ func (f storeLocation) describe(bucket listableBucket) string {
 	if _, isDatabase := bucket.(store.Postgres); isDatabase {
 		name = "the database"
 		if config, err := parsePostgresAddress(f.Store); err == nil {
-			name = fmt.Sprintf("the database %q on %s", cmp.Or(config.Database, config.User), config.Host)
+			var hosts []string
+			for _, host := range hostsOf(config) {
+				hosts = append(hosts, host.name)
+			}
+			name = fmt.Sprintf("the database %q on %s", cmp.Or(config.Database, config.User), strings.Join(slices.Compact(hosts), ","))
 		}
 	}
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
@@ -45,22 +44,23 @@ var (
 
 // openPostgres opens a limited pool of connections, pings the database, and returns it as a bucket. The caller closes the result's DB.
 func (f storeLocation) openPostgres(ctx context.Context) (store.Postgres, error) {
-	config, err := parsePostgresAddress(f.Store)
+	configs, err := parsePostgresHosts(f.Store)
 	if err != nil {
 		return store.Postgres{}, usageErrorf("invalid %s: %w", f.addressFlag, err)
 	}
 
-	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return !slices.Contains(postgresSettings, name) })
-	config.DefaultQueryExecMode = pgx.QueryExecModeExec // PgBouncer may not support prepared statements
-	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, postgresTimeout)
+	for _, config := range configs {
+		maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return !slices.Contains(postgresSettings, name) })
+		config.DefaultQueryExecMode = pgx.QueryExecModeExec // PgBouncer may not support prepared statements
+		config.ConnectTimeout = cmp.Or(config.ConnectTimeout, postgresTimeout)
+	}
 
-	db := stdlib.OpenDB(*config)
-	db.SetMaxOpenConns(f.connections)
-	db.SetMaxIdleConns(f.connections)
-	if err := db.PingContext(ctx); err != nil {
-		db.Close()
+	db, err := connectToFirst(ctx, configs)
+	if err != nil {
 		return store.Postgres{}, fmt.Errorf("%w; check that PostgreSQL runs, and the address and the password in %s or PGPASSWORD", err, f.addressFlag)
 	}
+	db.SetMaxOpenConns(f.connections)
+	db.SetMaxIdleConns(f.connections)
 	return store.Postgres{DB: db, Prefix: f.Prefix, Table: f.Table}, nil
 }
 

@@ -188,6 +188,29 @@ func TestDatabaseURLsOfBothDriversAreRead(t *testing.T) {
 	}
 }
 
+func TestEachHostOfADatabaseGetsItsOwnConfiguration(t *testing.T) {
+	t.Parallel()
+	for _, address := range []string{
+		"postgres://ann:a?b@c@db:1,[::1]:2/game",
+		"postgres://ann:a?b@c@db:1,[::1]:2/game?",
+		"postgres://ann:a?b@c@/game?host=db,::1&port=1,2&sslmode=no-verify",
+		"host=db,::1 port=1,2 user=ann password=a?b@c dbname=game",
+	} {
+		configs, err := parsePostgresHosts(address)
+		testenv.Check(t, err)
+		var got []postgresHost
+		for _, c := range configs {
+			got = append(got, hostsOf(c)...)
+			if c.Password != "a?b@c" || c.Database != "game" || len(hostsOf(c)) != 1 {
+				t.Errorf("%s: got %+v", address, c.Config)
+			}
+		}
+		if len(got) != 2 || got[0] != (postgresHost{"db", 1}) || got[1] != (postgresHost{"::1", 2}) {
+			t.Errorf("%s: got the hosts %v", address, got)
+		}
+	}
+}
+
 func TestStoreShowsKindsAndUnsentPosts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
