@@ -1,7 +1,7 @@
 // Runs one action on a bucket: "rules" runs the exported tests, "check" is the check at a backend's start, and "inspect" expects the
 // room "Lobby" with the content "hi". "read" lists a folder as a backend does, and "switchover" is the twin of switchOver in
-// switchover_test.go. "positional" is the check through an adapter, and "libpq" the check through openPostgresPool. commits.mjs and
-// named.mjs have more actions.
+// switchover_test.go. "positional" is the check through an adapter, and "libpq" the check through openPostgresPool. "libpq-write"
+// attempts a write through that pool. commits.mjs and named.mjs have more actions.
 
 import assert from "node:assert/strict";
 import pg from "pg";
@@ -13,7 +13,8 @@ import * as namedActions from "./named.mjs";
 
 const [action, prefix, table] = process.argv.slice(2);
 const { DATABASE_URL: url } = process.env, timeouts = { connectionTimeoutMillis: 30_000, query_timeout: action === "abandon" ? 150 : 30_000 };
-const pool = action === "libpq" ? openPostgresPool(pg, url, timeouts) : new pg.Pool({ connectionString: url, ...timeouts });
+const pool = action === "libpq-write" ? openPostgresPool(pg, url)
+  : action === "libpq" ? openPostgresPool(pg, url, timeouts) : new pg.Pool({ connectionString: url, ...timeouts });
 const newBucket = () => postgresBucket(pool, { prefix, table: table || undefined });
 const STALE_POOL = 5;
 
@@ -53,6 +54,7 @@ try {
   else if (action === "positional") await checkStore(postgresBucket(positional, { prefix }));
   else if (action === "inspect") assert.equal(String((await readRoom(newBucket(), "Lobby"))?.content), "hi");
   else if (action === "switchover") await switchOver(newBucket());
+  else if (action === "libpq-write") await pool.query("DELETE FROM trunkline_files WHERE false");
   else if (action === "read") await newBucket().list("room-1");
   else if (action in commitActions) await commitActions[action](newBucket(), pool);
   else if (action in namedActions) await namedActions[action](url, table);

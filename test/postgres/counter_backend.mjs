@@ -1,10 +1,11 @@
 // The JavaScript twin of counterBackend in crash_test.go. Its pool has no listener for errors.
 
 import pg from "pg";
-import { postgresBucket, serve } from "../../sdk/js/backend/backend.js";
+import { openPostgresPool, postgresBucket, serve } from "../../sdk/js/backend/backend.js";
 
 const [nodes, secret] = process.argv.slice(2);
-const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL, connectionTimeoutMillis: 5000, query_timeout: 10_000 });
+const { DATABASE_URL: url } = process.env, hasSeveralHosts = url.includes(",");
+const pool = hasSeveralHosts ? openPostgresPool(pg, url) : new pg.Pool({ connectionString: url, connectionTimeoutMillis: 5000, query_timeout: 10_000 });
 
 await serve({ nodes, secret, plain: true, store: postgresBucket(pool, { prefix: "counter" }) }, {
   load: (room) => room.data = JSON.parse(room.saved ?? '{"Requests":0,"Messages":0,"Disorder":0}'),
