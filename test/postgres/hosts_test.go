@@ -97,7 +97,7 @@ func TestHostsAreSelectedAsByPsql(t *testing.T) {
 	harness.Check(t, err)
 
 	passwords := filepath.Join(t.TempDir(), "pgpass")
-	harness.Check(t, os.WriteFile(passwords, fmt.Appendf(nil, "%s:%s:*:*:%s\n*:*:*:*:canary\n", host1, port1, p.password), 0o600))
+	harness.Check(t, os.WriteFile(passwords, fmt.Appendf(nil, "%s:*:*:*:canary\n%s:*:*:*:%s\n", host2, host1, p.password), 0o600))
 	cert, key, err := harness.WriteCertificate(t.TempDir(), host1)
 	harness.Check(t, err)
 	names := strings.NewReplacer("LOGIN", "postgres:"+p.password, "PRIMARY", host1+":"+port1, "STANDBY", host2+":"+port2,
