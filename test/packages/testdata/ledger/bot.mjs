@@ -1,0 +1,72 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+const RETRY_MS = 1000;
+
+/** Runs its jobs one at a time, and records waits and problems. A subclass has `call`, which makes one call, and `leave`. */
+export class Bot {
+  acknowledged = 0;
+  problems = new Set();
+  #queue = Promise.resolve();
+  #longestWait = 0;
+  #waitingSince;
+
+  constructor(name) { this.name = name; }
+
+  report(problem) {
+    if (!this.problems.has(problem)) console.error(new Date(), this.name, problem);
+    this.problems.add(problem);
+  }
+
+  enqueue(job) { return this.#queue = this.#queue.then(job); }
+
+  /** Resolves once a new call has been acknowledged. */
+  step() {
+    return this.enqueue(async () => {
+      for (;;) {
+        try {
+          await this.call();
+          return void this.acknowledged++;
+        } catch (error) {
+          this.report(`failed: ${error.message}`);
+          await this.leave();
+          await sleep(RETRY_MS); // backoff
+        }
+      }
+    });
+  }
+
+  async run(intervalMs) {
+    for (;;) {
+      await sleep(intervalMs); // sets the load
+      await this.step();
+    }
+  }
+
+  /** Awaits a join or a call, and measures the wait. */
+  async timed(promise) {
+    this.#waitingSince = performance.now();
+    try {
+      return await promise;
+    } finally {
+      this.#longestWait = Math.max(this.#longestWait, this.#currentWait());
+      this.#waitingSince = undefined;
+    }
+  }
+
+  /** Returns the longest wait since the last call, including an unfinished one. */
+  takeLongestWait() {
+    const longest = Math.max(this.#longestWait, this.#currentWait());
+    this.#longestWait = 0;
+    return longest;
+  }
+
+  #currentWait() { return this.#waitingSince === undefined ? 0 : performance.now() - this.#waitingSince; }
+
+  /** Reports it if anything but the bot closes the room. */
+  watch(kind, room, isExpected = () => false) {
+    room.subscribe(() => {
+      if (room.status === "closed" && room.error && !isExpected()) this.report(`closed: ${kind}:${room.id}: ${room.error.message}`);
+    });
+    return room;
+  }
+}

@@ -1,0 +1,62 @@
+import { isDeepStrictEqual } from "node:util";
+import { COLUMNS, hasSpace, newGame, play, turnOf } from "../server/game.ts";
+import { Bot } from "./bot.mjs";
+
+/** Two players who play the starter's matches against each other, and check every view against the moves that they made. */
+export class Pair extends Bot {
+  #games;
+  #rooms = [];
+  /** The expected state after each move so far, starting with the empty board. */
+  #history;
+  /** For each of #rooms, the number of moves up to its last acknowledged one. The match is optimistic, so later ones may be rolled back. */
+  #committed;
+
+  constructor(name, games) {
+    super(name);
+    this.#games = games;
+  }
+
+  async call() {
+    while (!this.#rooms.length) await this.#findMatch();
+
+    const before = this.#history.at(-1), after = structuredClone(before);
+    const room = this.#rooms.find(({ state }) => state.seat === turnOf(before));
+    const free = Array.from({ length: COLUMNS }, (_, x) => x).filter((x) => hasSpace(before, x));
+    const column = free[Math.floor(Math.random() * free.length)];
+    play(after, column);
+    this.#history.push(after);
+    try {
+      await this.timed(room.drop({ column, moves: before.moves }));
+    } catch (error) {
+      // A finished match deletes itself, even if a player has yet to fetch the last reply.
+      if (!after.result || error.outcome !== "unknown" || room.error?.code !== "deleted") throw error;
+      this.leave();
+      return this.call();
+    }
+    this.#committed.set(room, after.moves);
+    this.#checkView(room);
+    if (after.result) this.leave();
+  }
+
+  leave() {
+    for (const room of this.#rooms.splice(0)) void room.close();
+  }
+
+  async #findMatch() {
+    this.#history = [newGame()];
+    this.#committed = new Map();
+    for (const game of this.#games) {
+      const room = await this.timed(game.match.match(this.name));
+      this.#rooms.push(this.watch("match", room, () => this.#history.at(-1).result && room.error.code === "deleted"));
+      await this.timed(room.rename(this.name)); // the seat is final only after a commit
+    }
+    if (this.#rooms[0].id !== this.#rooms[1].id) return this.leave(); // one of them has failed over to another region
+    for (const room of this.#rooms) room.subscribe(() => this.#rooms.includes(room) && this.#checkView(room));
+  }
+
+  #checkView(room) {
+    const { moves, columns } = room.state, committed = this.#committed.get(room) ?? 0;
+    if (moves < committed) this.report(`lost: move ${committed} of match:${room.id}`);
+    if (!isDeepStrictEqual(columns, this.#history[moves]?.columns)) this.report(`wrong board: match:${room.id} has ${JSON.stringify(columns)}`);
+  }
+}
