@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { isRefusal } from "@trunkline/rooms/play";
 import { COLUMNS, hasSpace, newGame, play, turnOf } from "../server/game.ts";
 import { Bot } from "./bot.mjs";
 
@@ -28,13 +29,13 @@ export class Pair extends Bot {
     try {
       await this.timed(room.drop({ column, moves: before.moves }));
     } catch (error) {
+      if (isRefusal(error)) this.#noteCommitted(room, before.moves); // the room has run the call after all earlier moves
       // A finished match deletes itself, even if a player has yet to fetch the last reply.
       if (!after.result || error.outcome !== "unknown" || room.error?.code !== "deleted") throw error;
       this.leave();
       return this.call();
     }
-    this.#committed.set(room, after.moves);
-    this.#checkView(room);
+    this.#noteCommitted(room, after.moves);
     if (after.result) this.leave();
   }
 
@@ -52,6 +53,11 @@ export class Pair extends Bot {
     }
     if (this.#rooms[0].id !== this.#rooms[1].id) return this.leave(); // one of them has failed over to another region
     for (const room of this.#rooms) room.subscribe(() => this.#rooms.includes(room) && this.#checkView(room));
+  }
+
+  #noteCommitted(room, moves) {
+    this.#committed.set(room, moves);
+    this.#checkView(room);
   }
 
   #checkView(room) {
