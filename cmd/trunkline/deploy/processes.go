@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -71,11 +72,29 @@ func (s processSettings) layoutOn(m machine) layout {
 	return layout{count, cmp.Or(s.memory, max(share-share%memoryStep, minDefaultMemory))}
 }
 
+// adapt returns the layout with which a host runs a release that it copies from another host, whose size may differ.
+func (s processSettings) adapt(original layout, m machine) layout {
+	if original == (layout{}) {
+		return original // the code may not work in several processes
+	}
+	return cmp.Or(s.layoutOn(m), original)
+}
+
 // layout is how a host runs one release. It never changes, so new settings get a new release and a rollout, and a rollback reverts them.
 // The zero layout is one process without a limit.
 type layout struct {
 	count  int
 	memory int // MiB for each process
+}
+
+func (l layout) String() string {
+	switch l.count {
+	case 0:
+		return "1 process without a memory limit"
+	case 1:
+		return fmt.Sprintf("1 process with up to %d MiB", l.memory)
+	}
+	return fmt.Sprintf("%d processes with up to %d MiB each", l.count, l.memory)
 }
 
 func (l layout) processes() int { return max(l.count, 1) }
@@ -116,6 +135,19 @@ type machine struct {
 func (h *host) machine() (machine, error) {
 	out, err := h.run("describe_machine")
 	return parseMachine(out), h.wrap(err)
+}
+
+func (f *fleet) machines() (map[*host]machine, error) {
+	var mu sync.Mutex
+	machines := map[*host]machine{}
+	err := f.each(func(h *host) error {
+		m, err := h.machine()
+		mu.Lock()
+		defer mu.Unlock()
+		machines[h] = m
+		return err
+	})
+	return machines, err
 }
 
 func parseMachine(out string) machine {

@@ -47,6 +47,12 @@ func (r *releases) lagging() *fleet {
 func (r *releases) catchUp() error {
 	return r.lagging().each(func(h *host) error {
 		r.say("%s: catching up with release %s", h, r.live)
+		source, sourceErr := r.source.machine()
+		own, err := h.machine()
+		if err := errors.Join(sourceErr, err); err != nil {
+			return err
+		}
+
 		var running []string
 		for _, kept := range r.source.releases {
 			if kept.isRunning {
@@ -60,7 +66,7 @@ func (r *releases) catchUp() error {
 				return r.source.wrap(err)
 			}
 			archive, _ := base64.StdEncoding.DecodeString(encoded) // tar rejects a corrupt archive
-			if err := h.install(kept.name, build{archive, kept.digest}, ""); err != nil {
+			if err := h.install(kept.name, build{archive, kept.digest}, "", r.file.processes.adapt(source.layouts[kept.name], own)); err != nil {
 				return err
 			}
 		}
@@ -72,29 +78,40 @@ func (r *releases) catchUp() error {
 	})
 }
 
-func (h *host) install(name string, b build, state string) error {
+func (h *host) install(name string, b build, state string, l layout) error {
 	if err := h.upload("release.tgz", b.archive); err != nil {
 		return h.wrap(err)
 	}
-	return h.call("install_release", name, b.digest, state)
+	return h.call(append([]string{"install_release", name, b.digest, state}, l.arguments()...)...)
 }
 
-// release makes a build live with the given variables. If the live release has both already, it only makes sure that it runs everywhere.
+// release makes a build live with the given variables and the file's processes. If the live release has all that already, it only makes
+// sure that it runs everywhere.
 func (r *releases) release(b build, wanted map[*host]envFile) error {
+	machines, err := r.machines()
+	if err != nil {
+		return err
+	}
+	envOf := func(h *host) envFile { return wanted[h].with(r.fallbackOf(h)) }
+	layoutOf := func(h *host) layout { return r.file.processes.layoutOn(machines[h]) }
 	if r.source != nil {
 		live, _ := r.source.find(r.live)
-		if live.digest == b.digest && r.first(func(h *host) bool { return h.env != wanted[h] }) == nil {
+		differs := func(h *host) bool { return h.env != envOf(h) || machines[h].layouts[r.live] != layoutOf(h) }
+		if live.digest == b.digest && r.first(differs) == nil {
 			return r.switchTo(r.live)
 		}
 	}
 
 	name := r.nextName(time.Now())
 	r.say("Uploading release %s", name)
-	err := r.each(func(h *host) error {
-		if err := h.install(name, b, "pending"); err != nil || h.env == wanted[h] {
+	err = r.each(func(h *host) error {
+		if l := layoutOf(h); l != machines[h].layouts[r.live] {
+			r.say("%s: the release gets %s", h, l)
+		}
+		if err := h.install(name, b, "pending", layoutOf(h)); err != nil || h.env == envOf(h) {
 			return err
 		}
-		return h.call("write_file", "/etc/game/"+name+".env", "600", string(wanted[h]))
+		return h.call("write_file", "/etc/game/"+name+".env", "600", string(envOf(h)))
 	})
 	if err != nil {
 		return err
@@ -187,9 +204,13 @@ func (r *releases) prepare(name string, flags ...string) error {
 	if err != nil {
 		return err
 	}
+	machines, err := r.machines()
+	if err != nil {
+		return err
+	}
 	command := append([]string{"trunkline", "rollout", "--prepare", "--app", appID}, flags...)
 	for _, h := range r.hosts {
-		command = append(command, name+"-"+h.nodeID)
+		command = append(command, machines[h].layouts[name].backendNames(name, h.nodeID)...)
 	}
 	for _, b := range others {
 		if b.Standby && releaseOf(b.BackendName) != r.live && r.isListed(b) {
@@ -276,7 +297,8 @@ func (r *releases) open(backends []admin.Backend) error {
 // fail cleans up after a failed rollout. The release's backends stop only if it is undone or has not begun, and other backends remain.
 func (r *releases) fail(name string, report rollout.Report, isUndone bool) error {
 	if report.Failure != nil {
-		if h := r.withNode(strings.TrimPrefix(report.Failure.BackendName, name+"-")); h != nil {
+		failed := report.Failure.BackendName
+		if h := r.withNode(nodeOf(failed)); h != nil && releaseOf(failed) == name {
 			_, _ = h.stream(func(line string) { r.say("  %s: %s", h, line) }, "show_log", name)
 		}
 	}
@@ -291,7 +313,7 @@ func (r *releases) fail(name string, report rollout.Report, isUndone bool) error
 		if !hasOpenOthers || r.prepare(name, "--standby") != nil {
 			opened = r.open(own)
 		}
-		enabled := r.each(func(h *host) error { return h.call("systemctl", "enable", "--quiet", "game@"+name) })
+		enabled := r.each(func(h *host) error { return h.call("enable_backend", name) })
 		return errors.Join(opened, enabled, fmt.Errorf("release %s failed, but its backends keep running, because no others can serve all rooms. "+
 			"The web client is unchanged. Deploy a fix, or repeat the command with --force", name))
 	}

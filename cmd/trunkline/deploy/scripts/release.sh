@@ -3,7 +3,7 @@
 
 releases=/opt/game/releases
 
-# install_release NAME DIGEST [pending] unpacks the uploaded release.tgz. A release is pending until it is published.
+# install_release NAME DIGEST [pending] [COUNT MEMORY HEAP] unpacks the uploaded release.tgz. A release is pending until it is published.
 install_release() {
   dir=$releases/.incoming
   rm -rf $dir
@@ -12,6 +12,11 @@ install_release() {
   echo '{ "type": "module" }' >$dir/server/package.json
   echo "$2" >$dir/digest
   [ -z "${3:-}" ] || touch $dir/pending
+  remove_drop_ins "$1" # of an interrupted installation
+  if [ $# -gt 3 ]; then
+    echo "$4 $5" >$dir/layout
+    write_drop_ins "$1" "${@:4}"
+  fi
   chmod -R a+rX $dir
   find $dir/web -type f -iregex '.*\.\(html\|m?js\|css\|json\|svg\|wasm\|pck\|data\|bin\|glb\|gltf\|ttf\|txt\|xml\)' \
     -exec gzip --keep --force --no-name {} +
@@ -24,38 +29,54 @@ export_release() { tar --create --gzip --directory "$releases/$1" server web | b
 
 # show_log RELEASE omits repeated lines, deep stack frames and empty fields, which would crowd out an error's message.
 show_log() {
-  journalctl --no-pager --output cat --lines 500 --unit "game@$1" |
+  local units
+  mapfile -t units < <(instances "$1" --unit=game@)
+  journalctl --no-pager --output cat --lines 500 "${units[@]}" |
     awk '{ frames = /^ +at / ? frames + 1 : 0 } frames < 3 && !/: undefined,?$/ && !seen[$0]++' | tail -n 35 >&2 || true
 }
 
-# start_backend RELEASE NODE SECONDS [drained] returns when the backend has connected. A reboot starts it only once it is published. The
-# backends that setup.sh's unit has started have no node in their names.
+# start_backend RELEASE NODE SECONDS [drained] returns when all its processes have connected. A reboot starts them only once it is
+# published. The backends that setup.sh's unit has started have no node in their names.
 start_backend() {
-  allowed=0
-  [[ $(systemctl is-active "game@$1") != activ* ]] || allowed=1 # its present attempt may predate the fix
-  systemctl start "game@$1"
-  allowed=$((allowed + $(systemctl show --value -p NRestarts "game@$1")))
+  local -A allowed=() # the restarts of each instance that has yet to connect
+  local name
+  for name in $(instances "$1"); do
+    allowed[$name]=0
+    [[ $(systemctl is-active "game@$name") != activ* ]] || allowed[$name]=1 # its present attempt may predate the fix
+  done
+  for_services "$1" systemctl start
+  for name in "${!allowed[@]}"; do allowed[$name]=$((${allowed[$name]} + $(restarts_of "$name"))); done
+
   for ((end = SECONDS + $3; SECONDS < end; )); do
     attached=$(trunkline backends --json 2>/dev/null || true)
-    if grep -qF -e "\"$1-$2\"" -e "\"$1\"" <<<"$attached"; then
-      [ -z "${4:-}" ] || trunkline drain --kind backend "$1-$2" >/dev/null 2>&1 || true # the rollout drains it too
-      return
-    fi
-    [ "$(systemctl show --value -p NRestarts "game@$1")" -le "$allowed" ] || break
+    for name in "${!allowed[@]}"; do
+      if grep -qF -e "\"$name-$2\"" -e "\"$name\"" <<<"$attached"; then
+        [ -z "${4:-}" ] || trunkline drain --kind backend "$name-$2" >/dev/null 2>&1 || true # the rollout drains it too
+        unset "allowed[$name]"
+      elif [ "$(restarts_of "$name")" -gt "${allowed[$name]}" ]; then
+        break 2
+      fi
+    done
+    [ ${#allowed[@]} -gt 0 ] || return 0
     sleep 0.2
   done
   show_log "$1"
   fail "the backend of release $1 does not start"
 }
 
+restarts_of() { systemctl show --value -p NRestarts "game@$1"; }
+
+enable_backend() { for_services "$1" systemctl enable --quiet; }
+
 stop_backend() {
-  systemctl disable --quiet --now "game@$1"
-  systemctl reset-failed "game@$1" 2>/dev/null || true
+  for_services "$1" systemctl disable --quiet --now
+  for_services "$1" systemctl reset-failed 2>/dev/null || true
 }
 
 remove_release() {
   stop_backend "$1"
   rm -rf "${releases:?}/$1" "/etc/game/$1.env"
+  remove_drop_ins "$1"
 }
 
 # roll_out FLAG... prints the exit status of 'trunkline rollout', and then its report. It interrupts the rollout, which then undoes itself,
@@ -82,7 +103,7 @@ publish() {
   done
   cp -rlf "$new/web/." "$new/page"
   [ ! -e "/etc/game/$new.env" ] || mv "/etc/game/$new.env" /etc/game.env
-  systemctl enable --quiet "game@$new"
+  enable_backend "$new"
   rm -f "$new/pending"
   ln -sfn "releases/$new/page" ../page.new
   mv -T ../page.new ../page

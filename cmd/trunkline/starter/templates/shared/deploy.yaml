@@ -9,6 +9,11 @@ hosts:
   # - { ssh: root@198.51.100.1, region: iad }
   # - { ssh: root@192.0.2.1, region: syd }
 
+# The backend processes on each host: a number, or auto for one per core and at least two. Together they may use half of the
+# host's memory, unless you set each one's limit.
+processes: auto
+# memory: 1G
+
 # With several regions, delegate a DNS zone to the hosts, so that each player connects to the nearest one.
 # zone: play.example.com
 

@@ -1,0 +1,34 @@
+package deploy
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// fallbackOf returns the variables that tell a host's backends where to connect while their own node is down. They use the other nodes'
+// client port, which has TLS and is open in every firewall. NODE_URL stays one address, because older backends expect that.
+func (f *fleet) fallbackOf(h *host) variables {
+	others := f.where(func(other *host) bool { return other != h && other.acceptsFallback() })
+	if !f.file.processes.hasCount() || len(others.hosts) == 0 || h.config.isExternal() { // an external node announces the others
+		return variables{"NODE_FALLBACK_URL": "", "NODE_FALLBACK_ADDRESSES": ""}
+	}
+
+	// The order does not depend on the file's, so that reordering the hosts needs no release.
+	var near, far []string
+	for _, other := range others.hosts {
+		if address := netip.AddrPortFrom(other.address, 443).String(); other.region == h.region {
+			near = append(near, address)
+		} else {
+			far = append(far, address)
+		}
+	}
+	slices.Sort(near)
+	slices.Sort(far)
+	return variables{"NODE_FALLBACK_URL": "wss://" + f.file.domain, "NODE_FALLBACK_ADDRESSES": strings.Join(append(near, far...), ",")}
+}
+
+// acceptsFallback reports whether the host's node accepts backends on port 443, with a certificate for the domain.
+func (h *host) acceptsFallback() bool {
+	return h.config.ordersCertificates() && h.config.text("client-port-tunnels") == "on" && strings.HasSuffix(h.config.text("client-addr"), ":443")
+}

@@ -1,0 +1,23 @@
+package deploy
+
+import "testing"
+
+func TestBackendsFallBackToTheNodesThatAcceptThem(t *testing.T) {
+	f := fleetOf(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", ""), hostAt("192.0.2.3", ""), hostAt("192.0.2.4", ""), hostAt("192.0.2.5", ""))
+	for _, h := range f.hosts {
+		h.config.block = settings{"client-port-tunnels": "on", "client-addr": "0.0.0.0:443"}
+	}
+	f.hosts[1].region = "syd"
+	f.hosts[3].config.block["client-port-tunnels"] = "off"
+	f.hosts[4].config.outside = settings{"tls": "off"}
+
+	copied := envFile("NODE_FALLBACK_URL=wss://old.example.com\nNODE_FALLBACK_ADDRESSES=192.0.2.9:443\n")
+	if got := copied.with(f.fallbackOf(f.hosts[0])); got != "" {
+		t.Errorf("without the key processes, got:\n%s", got)
+	}
+	f.file.processes.isAuto = true
+	const want = "NODE_FALLBACK_ADDRESSES=192.0.2.3:443,192.0.2.2:443\nNODE_FALLBACK_URL=wss://game.example.com\n"
+	if got := copied.with(f.fallbackOf(f.hosts[0])); got != want {
+		t.Errorf("got:\n%s", got)
+	}
+}
