@@ -6,12 +6,14 @@ import (
 	"strings"
 )
 
-// fallbackOf returns the variables that tell a host's backends where to connect while their own node is down. They use the other nodes'
+// withFallback adds the variables that tell a host's backends where to connect while their own node is down. They use the other nodes'
 // client port, which has TLS and is open in every firewall. NODE_URL stays one address, because older backends expect that.
-func (f *fleet) fallbackOf(h *host) variables {
+func (f *fleet) withFallback(h *host, env envFile) envFile {
+	// Each host's file derives from the reference host's. These lines always come last, or the next deploy would see a change.
+	env = env.with(variables{"NODE_FALLBACK_URL": "", "NODE_FALLBACK_ADDRESSES": ""})
 	others := f.where(func(other *host) bool { return other != h && other.acceptsFallback() })
 	if !f.file.processes.hasCount() || len(others.hosts) == 0 || h.config.isExternal() { // an external node announces the others
-		return variables{"NODE_FALLBACK_URL": "", "NODE_FALLBACK_ADDRESSES": ""}
+		return env
 	}
 
 	// The order does not depend on the file's, so that reordering the hosts needs no release.
@@ -25,7 +27,7 @@ func (f *fleet) fallbackOf(h *host) variables {
 	}
 	slices.Sort(near)
 	slices.Sort(far)
-	return variables{"NODE_FALLBACK_URL": "wss://" + f.file.domain, "NODE_FALLBACK_ADDRESSES": strings.Join(append(near, far...), ",")}
+	return env.with(variables{"NODE_FALLBACK_URL": "wss://" + f.file.domain, "NODE_FALLBACK_ADDRESSES": strings.Join(append(near, far...), ",")})
 }
 
 // acceptsFallback reports whether the host's node accepts backends on port 443, with a certificate for the domain.

@@ -92,7 +92,7 @@ func (r *releases) release(b build, wanted map[*host]envFile) error {
 	if err != nil {
 		return err
 	}
-	envOf := func(h *host) envFile { return wanted[h].with(r.fallbackOf(h)) }
+	envOf := func(h *host) envFile { return r.withFallback(h, wanted[h]) }
 	layoutOf := func(h *host) layout { return r.file.processes.layoutOn(machines[h]) }
 	if r.source != nil {
 		live, _ := r.source.find(r.live)
