@@ -173,7 +173,7 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 	}
 	match := startMatch(t, w.startBrowser(), gameURL)
 
-	game.list("", "fra")
+	game.list("processes:", "fra")
 	game.isRejected("deploy", "the directory /var/lib/game", "--move-store")
 	game.succeeds("deploy --move-store --upgrade", "upgrading node", "The game has no daily backup")
 	host.run("! systemctl is-enabled game-backup.timer")
