@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -148,7 +149,8 @@ func (g *deployedGame) replace(file, old, new string) {
 	g.write(file, strings.Replace(text, old, new, 1))
 }
 
-// list writes deploy.yaml with the machines of some regions. That of iad is reached through sudo.
+// list writes deploy.yaml with the machines of some regions. That of iad is reached through sudo. As in the starters, processes is auto,
+// unless more has that key.
 func (g *deployedGame) list(more string, regions ...string) {
 	text := "domain: " + serverName + "\nemail: you@example.com\nhosts:\n"
 	for _, region := range regions {
@@ -157,6 +159,9 @@ func (g *deployedGame) list(more string, regions ...string) {
 			user = "admin"
 		}
 		text += fmt.Sprintf("  - { ssh: %s@%s, region: %s }\n", user, g.world.address(region), region)
+	}
+	if !strings.Contains(more, "processes:") {
+		more += "\nprocesses: auto"
 	}
 	g.write("deploy.yaml", text+more+"\n")
 }
@@ -227,13 +232,17 @@ func (w *internet) describe() (text string) {
 func (w *internet) liveRelease() (name string) {
 	w.t.Helper()
 	for region, s := range w.servers {
-		names := strings.Fields(s.run(`basename "$(dirname "$(readlink /opt/game/page)")"
-			{ systemctl list-units --plain --no-legend 'game@*'; ls /etc/systemd/system/multi-user.target.wants; } | sed -n 's/^game@\([^.]*\).*/\1/p'`))
+		served := s.run(`basename "$(dirname "$(readlink /opt/game/page)")"`)
 		if name == "" {
-			name = names[0]
+			name = served
 		}
-		if want := []string{name, name, name}; fmt.Sprint(names) != fmt.Sprint(want) {
-			w.t.Fatalf("%s serves, runs and enables %q, want %q", region, names, want)
+		want := s.run(`echo game@` + name + `.service
+			seq -f game@` + name + `.%g.service 2 "$(cut -d ' ' -f 1 /opt/game/releases/` + name + `/layout 2>/dev/null || echo 1)"`)
+		running := s.run(`systemctl list-units --plain --no-legend 'game@*' | cut -d ' ' -f 1`)
+		enabled := s.run(`ls /etc/systemd/system/multi-user.target.wants | sed -n /^game@/p`)
+		sorted := func(text string) string { return fmt.Sprint(slices.Sorted(strings.FieldsSeq(text))) }
+		if served != name || sorted(running) != sorted(want) || sorted(enabled) != sorted(want) {
+			w.t.Fatalf("%s serves %s, runs %q and enables %q, want %q", region, served, running, enabled, want)
 		}
 	}
 	return name

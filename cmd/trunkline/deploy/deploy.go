@@ -20,6 +20,8 @@
 //	tests.go       the game's tests
 //	build.go       the game's build
 //	releases.go    rolling out and publishing a release
+//	processes.go   how many processes a release has on a host, and their memory
+//	fallback.go    the nodes that a backend uses while its own is down
 //	backups.go     the daily backup
 //	restore.go     restoring one
 //

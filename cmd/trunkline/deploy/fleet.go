@@ -169,8 +169,7 @@ func (f *fleet) withNode(id string) *host {
 
 // isListed reports whether a backend runs on one of the hosts. One that setup.sh's unit has started has no node in its name.
 func (f *fleet) isListed(b admin.Backend) bool {
-	node := strings.TrimPrefix(strings.TrimPrefix(b.BackendName, releaseOf(b.BackendName)), "-")
-	return f.withNode(cmp.Or(node, b.NodeID)) != nil
+	return f.withNode(cmp.Or(nodeOf(b.BackendName), b.NodeID)) != nil
 }
 
 // deployed returns the hosts that can run a backend already.

@@ -136,6 +136,9 @@ func (r nodeRole) settingsFor(h *host) settings {
 		s["advertise-addr"] = h.address
 		s["gossip-addr"], s["node-addr"] = netip.AddrPortFrom(h.local, gossipPort), netip.AddrPortFrom(h.local, nodePort)
 	}
+	if r.isClustered && r.file.processes.hasCount() && h.config.ordersCertificates() {
+		s["client-port-tunnels"] = "on" // see withFallback
+	}
 	if r.invite != "" {
 		s["join"] = r.invite
 	} else if join := h.config.block["join"]; join != nil && h.isMember {

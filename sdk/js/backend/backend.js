@@ -22,7 +22,7 @@ import { Kinds } from "./room/kinds.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
 import { safeLog } from "./log.js";
 import { DEGRADED } from "./commit/monitor.js";
-import { NodeDialer, waitAtMost } from "./network/nodes.js";
+import { NodeDialer, parseFallback, waitAtMost } from "./network/nodes.js";
 import { DialError } from "./network/outbound.js";
 import { BackendRegion } from "./network/region.js";
 import { LAST_WAIT_MS } from "./requests/requests.js";
@@ -76,6 +76,8 @@ export { issueToken } from "./token.js";
  * @property {string | string[]} nodes tunnel addresses as "host:port". The backend tries them in turn. A URL such as
  *   "wss://edge.example.com" uses the client port instead, through the proxy in HTTPS_PROXY unless NO_PROXY excludes the host
  * @property {boolean} [fixedNodes] whether to dial only `nodes`. By default, the backend also tries the nodes that its node announces
+ * @property {{ url: string, addresses: string[] }} [fallback] other nodes, which replace the announced ones. Once attached, the backend uses
+ *   them while `nodes` fail, and then returns. Each address is the "ip:port" of a client port, where TLS verifies the name in `url`
  * @property {boolean} [stayAtNode] whether to stay at a far node. By default, the backend moves to the nearest one once that has been
  *   ready for a while and no request or stream is open
  * @property {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
@@ -146,7 +148,7 @@ export { issueToken } from "./token.js";
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "stayAtNode", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login",
   "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "retryPosts", "log",
-  "functionTimeout",
+  "functionTimeout", "fallback",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
@@ -221,6 +223,7 @@ export class Backend {
   #plain;
   #nodes;
   #fixedNodes;
+  #fallback;
   #stayAtNode;
   #region;
   #returnBackoff = new Backoff();
@@ -250,6 +253,7 @@ export class Backend {
     this.#plain = Boolean(plain);
     this.#nodes = new NodeDialer(tls, this.#plain);
     this.#fixedNodes = Boolean(options.fixedNodes);
+    this.#fallback = options.fallback && !this.#fixedNodes ? parseFallback(options.fallback) : undefined;
     this.#stayAtNode = Boolean(options.stayAtNode);
     this.#region = new BackendRegion(this.#registration.texts[1]);
     this.#router = new Router(kinds, safeLog(log), {
@@ -530,7 +534,8 @@ export class Backend {
         this.#secret.settle(router.log);
         this.#nodes.accepted();
         if (dialed && !region) this.#region.take(tunnel, dialed.remote);
-        if (dialed && tunnel.listsNodes && !this.#fixedNodes) tunnel.send({ type: NODES, payload: Buffer.from(dialed.remote) });
+        if (this.#fallback) this.#nodes.fallBackTo(this.#fallback);
+        else if (dialed && tunnel.listsNodes && !this.#fixedNodes) tunnel.send({ type: NODES, payload: Buffer.from(dialed.remote) });
         else this.#nodes.learn(target, []);
         tunnel.setFinishTime(router.limits.finishWithin);
         if (dialed) this.#openWatchdogConnection(tunnel, dialed);

@@ -1,6 +1,7 @@
 // Connects to a configured address, or else to a node whose address the cluster has announced. sdk/internal/dial has the same rules.
 
 import net from "node:net";
+import { checkKeys } from "../checks.js";
 import { Dialer, parseAddress } from "./dial.js";
 /** @import { Target } from "./dial.js" */
 
@@ -22,6 +23,18 @@ const UNCLAIMED_MS = 2000;
  * @property {string} remote the node's IP address and port
  * @property {boolean} learned
  */
+
+/** Nodes that stand in for the announced ones, and the URL whose name TLS verifies there. @typedef {{ origin: Target, addresses: string[] }} Fallback */
+
+/** @param {{ url: string, addresses: string[] }} option @returns {Fallback} */
+export function parseFallback(option) {
+  checkKeys("fallback option", option, ["url", "addresses"]);
+  const { url, addresses } = option;
+  if (!String(url).includes("://") || !Array.isArray(addresses) || !addresses.every((address) => net.isIP(parseAddress(address).host))) {
+    throw new TypeError('invalid fallback: use a URL and IP addresses, such as { url: "wss://edge.example.com", addresses: ["192.0.2.1:443"] }');
+  }
+  return { origin: parseAddress(url), addresses: [...addresses] };
+}
 
 /** Settles like `work`, or resolves with undefined after `ms` milliseconds. @template T @param {number} ms @param {Promise<T>} work */
 export async function waitAtMost(ms, work) {
@@ -145,6 +158,8 @@ export class NodeDialer {
   /** @type {Attempt | undefined} */
   #attempt;
   #stopped = false;
+  /** Whether the learned addresses are a Fallback, which the backend uses only while the configured ones fail. */
+  hasFallback = false;
 
   /** @param {import("node:tls").ConnectionOptions} options */
   constructor(options, plain = false) {
@@ -162,6 +177,12 @@ export class NodeDialer {
     this.#origin = origin;
     this.#learned = addresses;
     this.#avoided = this.#avoided.filter((address) => addresses.includes(address));
+  }
+
+  /** @param {Fallback} fallback */
+  fallBackTo({ origin, addresses }) {
+    this.hasFallback = true;
+    this.learn(origin, addresses);
   }
 
   /** The configured address that has led to the learned ones. */
@@ -187,10 +208,11 @@ export class NodeDialer {
     this.learn(origin, this.#learned.filter((address) => address !== remote));
   }
 
-  /** Makes later dials avoid a connection's node until `accepted` is called, if its address is a learned one. @param {Dialed} [dialed] */
+  /** Makes later dials avoid a connection's node until `accepted` is called, if it is a learned one or there is a fallback. @param {Dialed} [dialed] */
   avoid(dialed) {
     const remote = dialed?.remote;
-    if (remote && this.#learned.includes(remote)) this.#avoided = [...this.#avoided.filter((address) => address !== remote), remote];
+    if (!remote || !this.hasFallback && !this.#learned.includes(remote)) return;
+    this.#avoided = [...this.#avoided.filter((address) => address !== remote), remote];
   }
 
   /** Cancels the search for a learned node, and clears the avoided nodes. Call it when a node has accepted the backend. */
@@ -252,7 +274,8 @@ export class NodeDialer {
     if (this.#search && !this.#search.ended) return this.#search;
     const origin = /** @type {Target} */ (this.#origin), preferred = this.#learned.filter((address) => !this.#avoided.includes(address));
     const connect = (/** @type {string} */ at) => new Attempt(this.#dialer, origin, SEARCH_MS, at);
-    this.#search = this.#stopped ? new Search(connect, [], []) : new Search(connect, preferred, this.#avoided);
+    const avoided = this.#avoided.filter((address) => this.#learned.includes(address));
+    this.#search = this.#stopped ? new Search(connect, [], []) : new Search(connect, preferred, avoided);
     return this.#search;
   }
 }

@@ -22,6 +22,8 @@ const PROBE_DELAY_MS = 100;
 const PAUSE_MS = 7000;
 /** The time between two warnings that requests keep the backend at a far node. */
 const POSTPONED_LOG_INTERVAL_MS = 600_000;
+/** The round trip that a fallback node counts as having, so that every configured node that responds to a probe is nearer. */
+const FALLBACK_ROUND_TRIP_MS = 2 * INTERVAL_MS;
 /** The number of bytes at the start of a node's answer to a probe: the hello, the frame's length and the frame's type. */
 const ANSWER_START = HELLO.length + 5;
 
@@ -119,14 +121,18 @@ export class Seeker {
   /**
    * Returns the nodes to probe and the round trip that they must beat. If the current node is nearer than the one whose region the backend
    * has adopted, the current node is the only candidate. Otherwise it returns undefined if `stayAtNode` is set or the current node is
-   * within NEAR_MS, and else all learned and configured addresses.
+   * within NEAR_MS, and else all learned and configured addresses. With a fallback, the backend only returns to a configured address.
    */
   #candidates() {
-    const { targets, region, stayAtNode, nodes: { origin, learned } } = this.#context;
+    const { targets, region, stayAtNode, nodes: { origin, learned, hasFallback } } = this.#context;
     const own = this.#tunnel.heartbeatTime.least, dialed = /** @type {Dialed} */ (this.#dialed);
 
     /** @type {Map<string, NodeAddress>} */
     const nodes = new Map();
+    if (hasFallback) {
+      for (const target of targets) nodes.set(target.address, { origin: target });
+      return dialed.learned && !stayAtNode ? { nodes, limit: FALLBACK_ROUND_TRIP_MS } : undefined;
+    }
     if (isNearer(own, region.distance)) { // only another registration gives the backend this node's region
       nodes.set(this.#address, { origin: dialed.origin, at: dialed.learned ? dialed.remote : undefined });
       return { nodes, limit: region.distance };
@@ -168,7 +174,8 @@ export class Seeker {
     if (!paused || stopped.aborted || node.socket.destroyed) return void node.socket.destroy();
 
     node.roundTrip = Math.min(node.roundTrip, this.#survey.roundTrip(address));
-    log.info(`trunkline: moving to the nearer node ${address}, with a round trip of ${Math.round(node.roundTrip)} ms instead of ${Math.round(limit)}`);
+    if (this.#context.nodes.hasFallback) log.info(`trunkline: returning to ${address}`);
+    else log.info(`trunkline: moving to the nearer node ${address}, with a round trip of ${Math.round(node.roundTrip)} ms instead of ${Math.round(limit)}`);
     return node;
   }
 

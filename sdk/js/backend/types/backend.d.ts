@@ -46,6 +46,14 @@ export type Options = {
      */
     fixedNodes?: boolean;
     /**
+     * other nodes, which replace the announced ones. Once attached, the backend uses
+     * them while `nodes` fail, and then returns. Each address is the "ip:port" of a client port, where TLS verifies the name in `url`
+     */
+    fallback?: {
+        url: string;
+        addresses: string[];
+    };
+    /**
      * whether to stay at a far node. By default, the backend moves to the nearest one once that has been
      * ready for a while and no request or stream is open
      */
