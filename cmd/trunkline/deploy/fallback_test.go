@@ -11,12 +11,12 @@ func TestBackendsFallBackToTheNodesThatAcceptThem(t *testing.T) {
 	f.hosts[3].config.block["client-port-tunnels"] = "off"
 	f.hosts[4].config.outside = settings{"tls": "off"}
 
-	copied := envFile("NODE_FALLBACK_URL=wss://old.example.com\nNODE_FALLBACK_ADDRESSES=192.0.2.9:443\n")
+	copied := envFile("BACKEND_FALLBACK_URL=wss://old.example.com\nBACKEND_FALLBACK_ADDRESSES=192.0.2.9:443\n")
 	if got := f.withFallback(f.hosts[0], copied); got != "" {
 		t.Errorf("without the key processes, got:\n%s", got)
 	}
 	f.file.processes.isAuto = true
-	const want = "NODE_FALLBACK_ADDRESSES=192.0.2.3:443,192.0.2.2:443\nNODE_FALLBACK_URL=wss://game.example.com\n"
+	const want = "BACKEND_FALLBACK_ADDRESSES=192.0.2.3:443,192.0.2.2:443\nBACKEND_FALLBACK_URL=wss://game.example.com\n"
 	if got := f.withFallback(f.hosts[0], copied); got != want {
 		t.Errorf("got:\n%s", got)
 	}

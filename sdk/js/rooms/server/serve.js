@@ -14,7 +14,7 @@ const RELEASE_AFTER_MS = 30_000;
 /**
  * Runs a game's backend until the process gets SIGINT or SIGTERM. The variables NODE_URL, APP_SECRET, STORE_DIR and BACKEND_NAME stand in
  * for the options `nodes`, `secret`, `store` and `name`. Without a node's address, it serves `trunkline dev` on this machine.
- * NODE_FALLBACK_URL and NODE_FALLBACK_ADDRESSES, a comma-separated list, stand in for `fallback` unless the option `nodes` is set.
+ * BACKEND_FALLBACK_URL and BACKEND_FALLBACK_ADDRESSES, a comma-separated list, stand in for `fallback` unless the option `nodes` is set.
  * @param {Rooms} rooms
  * @param {Partial<Options> & TypedOptions} [options] mostly as for `serve` of @trunkline/backend. `releaseAfter` is 30,000 by default
  * @returns {Backend}
@@ -42,8 +42,8 @@ function complete(options) {
 }
 
 function fallbackOption() {
-  const url = variable("NODE_FALLBACK_URL"), addresses = variable("NODE_FALLBACK_ADDRESSES")?.split(",").map((address) => address.trim());
-  if (!url !== !addresses) throw new TypeError("incomplete fallback: set both NODE_FALLBACK_URL and NODE_FALLBACK_ADDRESSES, or neither");
+  const url = variable("BACKEND_FALLBACK_URL"), addresses = variable("BACKEND_FALLBACK_ADDRESSES")?.split(",").map((address) => address.trim());
+  if (!url !== !addresses) throw new TypeError("incomplete fallback: set both BACKEND_FALLBACK_URL and BACKEND_FALLBACK_ADDRESSES, or neither");
   return url && addresses ? { fallback: { url, addresses } } : {};
 }
 
