@@ -18,8 +18,9 @@ export { watchRoom } from "./store.js";
 
 /**
  * The options of `connect` in @trunkline/client, of which none is required. `remember` is true by default in a browser. `version` is the
- * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first.
- * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number }} GameOptions
+ * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first. `onNewVersion` is
+ * called whenever the page joins or rejoins a room of a later version, whether or not that room still serves it.
+ * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number, onNewVersion?: (version: number) => void }} GameOptions
  */
 
 /**

@@ -33,7 +33,7 @@ function wholeURL(node) {
 }
 
 /** @param {GameOptions} options @param {(open: Open, link: Link) => Connection} attach */
-export async function connectWith(options, attach) {
+export async function connectWith({ onNewVersion, ...options }, attach) {
   const { version, remember = "document" in globalThis } = options, address = locate(options);
   const scope = `${address.nodes} ${address.app}`; // before `auto` extends its list
   const identity = await identify({ ...options, ...address, remember });
@@ -45,7 +45,7 @@ export async function connectWith(options, attach) {
     forwardEvents(session, listener, name);
     return session;
   }, link);
-  return gameOf({ identity, version, scope, dial });
+  return gameOf({ identity, version, onNewVersion, scope, dial });
 }
 
 /** @param {Session} session @param {Listener} link @param {string} name the room's */

@@ -67,11 +67,12 @@ function handleOf(id, link, call) {
  * @param {string} [how.user] for a game whose user cannot change
  * @param {Pick<Identity, "user">} [how.identity]
  * @param {number | undefined} how.version
+ * @param {Expectation["onNewVersion"]} [how.onNewVersion]
  * @param {string} [how.scope] identifies the cluster and the app
  * @param {(room: string) => Dial} how.dial
  * @param {(link: Link, name: string, input: unknown) => Promise<unknown>} [how.call]
  */
-export function gameOf({ user = "", identity = { user }, version, scope, dial, call = (link, name, input) => link.call(name, input) }) {
+export function gameOf({ user = "", identity = { user }, version, onNewVersion, scope, dial, call = (link, name, input) => link.call(name, input) }) {
   /** @type {Map<string, { link: Link, handle: unknown }>} */
   const rooms = new Map();
   /** The open links of handles, hooks and stores. @type {Set<Link>} */
@@ -87,7 +88,7 @@ export function gameOf({ user = "", identity = { user }, version, scope, dial, c
   /** @param {string} kind */
   function entranceOf(kind) {
     /** @type {Expectation} */
-    const expected = { version };
+    const expected = { version, onNewVersion };
     const makeLink = (/** @type {string} */ id) => track(new Link(dial(nameOf(kind, id)), expected));
     const entrance = (id = "") => {
       const name = nameOf(kind, id), known = rooms.get(name);

@@ -17,7 +17,10 @@ import { INTERNAL, JOIN_FAILED, MAX_CALL, REFUSED, TRY_LATER, WINDOW } from "../
  */
 /** Gets the events of a session. @typedef {Pick<Link, "receive" | "sync" | "noteConnection" | "end" | "snapshot" | "isClosing">} Listener */
 /** Starts a session, and tells the link of its events. @typedef {(link: Link) => Connection} Dial */
-/** The version that a page expects of a kind. The first room sets it, unless the page has. @typedef {{ version?: number }} Expectation */
+/**
+ * The version that a page expects of a kind, and the listener for later ones. The first room sets the version, unless the page has.
+ * @typedef {{ version?: number, onNewVersion?: (version: number) => void }} Expectation
+ */
 /**
  * A page's call that awaits its reply. Its number `n` is 0 until the call is sent. `json` has its name and input.
  * @typedef {{ n: number, call: string, json: string, resolve(value: unknown): void, reject(error: Error): void }} OpenCall
@@ -117,13 +120,14 @@ export class Link {
   /** @param {string | Uint8Array} text a message of the room, which converts to a string @param {Down} [message] */
   receive(text, message = JSON.parse(`${text}`)) {
     if (this.snapshot.status === "closed") return;
-    const { sync = 0, version, life, deleted, viewFailed, view, patches = [], events = [], replies = [] } = message;
+    const { sync = 0, version = 0, latest = version, life, deleted, viewFailed, view, patches = [], events = [], replies = [] } = message;
     const isValid = sync === this.#awaitedSync; // either the awaited answer, or an ordinary message while none is awaited
     if (isValid && sync) {
       this.#awaitedSync = 0;
       this.#incarnation = life;
       this.#expected.version ??= version;
       this.#isOutdated = version !== this.#expected.version;
+      if (latest > this.#expected.version) queueMicrotask(() => this.#expected.onNewVersion?.(latest));
     }
 
     this.#joinFailed = false;
@@ -271,7 +275,7 @@ export class Link {
 
   /** @param {Pick<Up, "n" | "settled" | "acked">} fields */
   #envelope(fields) {
-    return JSON.stringify({ page: this.#page, life: this.#incarnation, ...fields });
+    return JSON.stringify({ page: this.#page, life: this.#incarnation, version: this.#expected.version, ...fields });
   }
 
   /** @param {Partial<Snapshot>} changes */

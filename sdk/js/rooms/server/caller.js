@@ -31,6 +31,16 @@ export function caller() {
 }
 
 /**
+ * Returns the version of the client whose call, input, join or view is running, from the class's `static oldestClient` up to its `version`.
+ * In all other functions, it is the class's `version`. A view that uses it is still computed only once for each version.
+ * It throws outside a room's function.
+ * @returns {number}
+ */
+export function clientVersion() {
+  return requireRun("clientVersion").clientVersion;
+}
+
+/**
  * Removes a user from the room, together with the running function's changes. The user's `leave` runs, and all of that user's tabs are
  * closed with a refusal. A user who returns goes through `join`, so keep bans in the state. It does nothing if the user is offline.
  * @param {string} user

@@ -76,11 +76,11 @@ export function handlersOf(rooms, options = {}) {
 }
 
 /** @param {Kind} kind @param {Rooms} rooms */
-function matchmakerKindOf({ name, seats, version }, rooms) {
+function matchmakerKindOf({ name, seats, version, clients }, rooms) {
   const own = matchmakerOf(name);
   if (name.length > MAX_SEATED_KIND) throw new RangeError(`the name of the kind ${name} is too long for quick match; use up to ${MAX_SEATED_KIND} characters`);
   if (Object.hasOwn(rooms, own)) throw new TypeError(`quick match for ${name} needs the kind ${own}; rename yours`);
-  return new Kind(own, matchmakerFor(seats, version), new Map());
+  return new Kind(own, matchmakerFor(seats, version, clients.oldest), new Map());
 }
 
 /** Returns the options that are left for @trunkline/backend. @template {TypedOptions} Given @param {Given} options @returns {Omit<Given, keyof TypedOptions>} */

@@ -39,6 +39,8 @@ const anyMethods = (use) => new Proxy({}, {
  * still resolve after their commit. Leave it off in a game that reveals secrets or random draws.
  *
  * A class with `static incremental = true` commits only its changes, and a full snapshot occasionally. Use it for large states.
+ *
+ * A class with `static oldestClient = 2` serves clients from version 2 up to its own `version`. `clientVersion()` tells them apart.
  */
 export class Room {
   /** The part of the room's name after the colon, or "" for a name without one. @readonly */

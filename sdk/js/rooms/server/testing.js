@@ -181,13 +181,15 @@ export class TestGame {
   /**
    * Opens a new page for a user, and returns its game object, as `connect` would.
    * @param {User} user an ID such as "ann", or the claims of a token
-   * @param {{ version?: number, region?: string }} [options] `region` is what `caller()` reports for this page, "local" by default
+   * @param {{ version?: number, onNewVersion?: (version: number) => void, region?: string }} [options] `version` and `onNewVersion` are as for
+   *   `connect`, so an earlier version plays as an old client. `region` is what `caller()` reports for this page, "local" by default
    * @returns {PlayableGame<R>}
    */
-  as(user, { version, region } = {}) {
+  as(user, { version, onNewVersion, region } = {}) {
     return withMatch(gameOf({
       user: typeof user === "string" ? user : user?.user,
       version,
+      onNewVersion,
       dial: (room) => (link) => {
         this.#links.add(link);
         return new RealtimeConnection(link, (listener) => new KitConnection(() => this.app.join(room, user, { region }), listener), { isStepped: true });

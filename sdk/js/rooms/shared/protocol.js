@@ -12,6 +12,7 @@ import { checkJSON } from "./json.js";
  * @property {number} settled the page needs no reply up to this number any more
  * @property {true} [acked] in a confirmation: the backend has acknowledged all earlier messages, so the page will resend none
  * @property {string} [life] the value that the room has sent. It keeps a later room of the same name from running the page's calls again
+ * @property {number} [version] the one that the client expects, once it has one
  * @property {string} [call]
  * @property {unknown} [input]
  * @property {1} [frames] in a sync: a real-time room may send binary frames instead of patches
@@ -29,7 +30,8 @@ import { checkJSON } from "./json.js";
  * except for an optimistic room's view and events.
  * @typedef {object} Down
  * @property {number} [sync] the number of the sync that it answers
- * @property {number} [version] of the room's kind, in the answer to a sync
+ * @property {number} [version] in the answer to a sync: the client's version if the room serves it, and otherwise the room's
+ * @property {number} [latest] in the answer to a sync: the room's version, if it serves the client an earlier one
  * @property {string} [life] distinguishes the room from others that have had its name, in the answer to a sync
  * @property {true} [deleted] the room has deleted itself, and runs no further call. The page should leave
  * @property {boolean} [viewFailed] whether the user's view throws. It holds until the next such field or the answer to a sync

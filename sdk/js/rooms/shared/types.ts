@@ -115,7 +115,7 @@ type Events<R> = { [Name in keyof R as R[Name] extends RoomEvent<any> ? Name : n
 /** What a page sees of a room: the read-only result of its `view`, or null if it has none. */
 export type View<R> = R extends { view(): infer Shown } ? Frozen<Shown extends void ? null : Shown> : null;
 
-/** The status of a page's connection to a room. "outdated" means that the room has another version than the page, which must reload. */
+/** The status of a page's connection to a room. "outdated" means that the room does not serve the page's version, so the page must reload. */
 export type Status = "connecting" | "connected" | "reconnecting" | "outdated" | "closed";
 
 /** What a page knows of a room at one moment: the user's view, the connection's status, and why the room waits or is closed. */

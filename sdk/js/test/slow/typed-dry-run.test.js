@@ -7,7 +7,7 @@ import { Router } from "../../backend/router.js";
 import { appOf } from "../../backend/secret.js";
 import { checkBackend, sharedNode } from "../../backend/testing/node.js";
 import { TRACE } from "../../backend/tunnel/bodies.js";
-import { Room, call, caller, handlersOf, isDryRun, refuse } from "../../rooms/server/rooms.js";
+import { Room, call, caller, clientVersion, handlersOf, isDryRun, refuse } from "../../rooms/server/rooms.js";
 import { until } from "../node.js";
 import { start } from "../typed.js";
 
@@ -61,6 +61,20 @@ test("a dry run names a failing constructor, migration or view", async (t) => {
   assert.deepEqual(await dryRun(t, saved, class extends Room { state = { at: new Date() }; }), ["bag.constructor"]);
   assert.deepEqual(await dryRun(t, saved, class extends Typo { migrate() { bug(); } }), ["bag.migrate"]);
   assert.deepEqual(await dryRun(t, saved, class extends Room { view() { bug(); } join() {} }), ["bag.view"]);
+});
+
+test("a dry run finds a view that fails only for the previous or the oldest client", async (t) => {
+  for (const online of [[], ["ann"]]) {
+    for (const [broken, failures] of [[1, []], [2, ["bag.view"]], [4, ["bag.view"]]]) {
+      class Bag extends Room {
+        static oldestClient = 2;
+        version = 5;
+        migrate(saved) { return saved; }
+        view() { return clientVersion() === broken && bug(); }
+      }
+      assert.deepEqual(await dryRun(t, { state: {}, online }, Bag), failures);
+    }
+  }
 });
 
 test("a healthy game does not fail because of what the dry run makes up", async (t) => {

@@ -2,6 +2,7 @@
 
 import { CloseError } from "@trunkline/backend";
 import { MAX_CALL, REFUSED } from "../../shared/protocol.js";
+import { declareVersion } from "../client-version.js";
 import { mayNameBuiltin } from "../state/prototype-pollution.js";
 import { isFirstIncarnation, resumeFirstIncarnation } from "./first-incarnation.js";
 import { Replies } from "./replies.js";
@@ -49,6 +50,7 @@ function read(data) {
 export function receiveMessage(host, session, data) {
   const { record } = host, { message, hasSafeInput } = read(data), { life = record.incarnation } = message;
   last = undefined;
+  declareVersion(session, message.version);
   if (life === record.incarnation) return handleMessage(host, session, message, hasSafeInput);
   if (!isFirstIncarnation(life) || !isFirstIncarnation(record.incarnation)) throw new CloseError(REFUSED, "deleted"); // the deleted room may have run the call
   return handleResent(host, session, resumeFirstIncarnation(session, message, data.length));

@@ -34,11 +34,12 @@ export class DryRun {
     const host = this.#host, { record, instance } = host, { state, online, phase, admitted, alarmAt, tasks } = host.snapshot;
     if (phase !== "present") return;
 
-    for (const user of online.slice(0, MAX_VIEWERS)) {
-      host.hasReadPlaceholder = false;
-      this.#view(this.#online(user), true);
+    for (const version of host.kind.clients.samples) {
+      for (const visitor of online.length ? online.slice(0, MAX_VIEWERS).map((user) => this.#online(user, version)) : [this.#stranger(version)]) {
+        host.hasReadPlaceholder = false;
+        this.#view(visitor, online.length > 0 || !instance.object.join);
+      }
     }
-    if (!online.length) this.#view(this.#stranger(), !instance.object.join);
     if (joins && instance.object.join) await this.#join();
 
     // The ticks must not see the effects of a made-up join.
@@ -107,16 +108,16 @@ export class DryRun {
     }
   }
 
-  /** A room saves only a user's ID, so all else is a placeholder. @param {string} user @returns {Visitor} */
-  #online(user) {
-    const caller = watch({ user, name: user, region: "" }, (key) => key === "user" || key === "from" || this.#notePlaceholder());
+  /** A room saves only a user's ID, so all else is a placeholder. @param {string} user @param {number} [version] @returns {Visitor} */
+  #online(user, version) {
+    const caller = watch({ user, name: user, region: "", version }, (key) => key === "user" || key === "from" || key === "version" || this.#notePlaceholder());
     return { caller, online: this.#host.record.online };
   }
 
-  /** @returns {Visitor} */
-  #stranger() {
+  /** @param {number} [version] @returns {Visitor} */
+  #stranger(version) {
     const note = () => this.#notePlaceholder(), online = Object.freeze([...new Set([...this.#host.record.online, STRANGER])]);
-    return { caller: watch({ user: STRANGER, name: STRANGER, region: "" }, note), online: watch(online, note) };
+    return { caller: watch({ user: STRANGER, name: STRANGER, region: "", version }, (key) => key === "version" || note()), online: watch(online, note) };
   }
 
   #notePlaceholder() {

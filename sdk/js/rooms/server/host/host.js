@@ -71,6 +71,7 @@ export class Host {
     this.context = {
       id: Symbol(kind.name),
       isCopy: this.isCopy,
+      clients: kind.clients,
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
       sessions: () => {
@@ -102,7 +103,7 @@ export class Host {
     this.simulation = kind.realtime && new Simulation(this, kind.realtime);
     /** @type {Seating | undefined} */
     this.seating = kind.seats ? new Seating(this, id, kind.seats) : undefined;
-    this.publisher = new Publisher(room, this.snapshot, { version: kind.version, life: this.record.incarnation }, {
+    this.publisher = new Publisher(room, this.snapshot, { clients: kind.clients, life: this.record.incarnation }, {
       viewerOf: (snapshot) => (session, before) => this.#viewOf(snapshot, callerOf(session), before),
       watch: (showAll) => this.#watchViews(showAll),
     }, kind.isOptimistic);

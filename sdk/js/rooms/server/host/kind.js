@@ -1,5 +1,6 @@
 import { nameOf } from "../../shared/protocol.js";
 import { Call } from "../call.js";
+import { ClientVersions } from "../client-version.js";
 import { checkCount } from "../options.js";
 import { RealtimeSettings } from "../realtime/settings.js";
 import { Input, RealtimeRoom } from "../realtime-room.js";
@@ -34,6 +35,7 @@ export class Kind {
     const sample = construct(Class, "");
     checkMembers(Class.name, sample);
     this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
+    this.clients = new ClientVersions(this.version, Reflect.get(Class, "oldestClient"));
     this.realtime = sample instanceof RealtimeRoom ? new RealtimeSettings(Class.name, sample) : undefined;
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     this.tickEvery = this.realtime?.tickEvery ?? (sample.tick ? checkCount(`${Class.name}.tickEvery`, sample.tickEvery ?? DEFAULT_TICK_MS) : 0);

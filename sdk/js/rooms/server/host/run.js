@@ -1,12 +1,14 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { copyJSON } from "../../shared/json.js";
 import { encodeUse } from "../../shared/protocol.js";
+import { expectedVersionOf } from "../client-version.js";
 import { deepCopy } from "../state/copy.js";
 import { Draft } from "../state/draft.js";
 import { BuiltinWatch } from "../state/prototype-pollution.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../../shared/protocol.js" */
 /** @import { RoomClass } from "../../shared/types.js" */
+/** @import { ClientVersions } from "../client-version.js" */
 /** @import { Mirror } from "../realtime/mirror.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
@@ -15,7 +17,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
  * An immutable snapshot of a room between two functions. `admitted` lists the users who may join while the room's seats are closed.
  * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase, admitted?: readonly string[] }} Snapshot
  */
-/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
+/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, version?: unknown, from?: string }} Caller */
 /** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
 /**
  * @typedef {object} Invocation
@@ -33,6 +35,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
  * @typedef {object} RoomContext
  * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
+ * @property {ClientVersions} clients
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
  * @property {() => Session[]} sessions
@@ -101,7 +104,10 @@ export function currentRun() {
 }
 
 /** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
-export const callerOf = ({ user, name, info }) => ({ user, name, region: info.region, claims: info.data });
+export function callerOf(session) {
+  const { user, name, info } = session;
+  return { user, name, region: info.region, claims: info.data, version: expectedVersionOf(session) };
+}
 
 /** @param {string} code */
 export function noteRefusal(code) {
@@ -171,6 +177,11 @@ export class Run {
   get caller() {
     this.hasReadCaller = true;
     return this.#caller;
+  }
+
+  /** Reading it does not make a view personal, because views are shared only within a version. */
+  get clientVersion() {
+    return this.context.clients.resolve(this.#caller.version);
   }
 
   /** Lets one run serve the inputs of several users. @param {Caller} caller */

@@ -34,9 +34,13 @@ function cancel({ reserved, deadlines }, index) {
 /** A prefix keeps a user ID from naming a built-in property. @param {string} user */
 const keyOf = (user) => `:${user}`;
 
-/** Returns the class of a kind's matchmakers. A room's ID is its key. @param {number} seats @param {number} version @returns {RoomClass<any>} */
-export const matchmakerFor = (seats, version) => class Matchmaker extends Room {
+/**
+ * Returns the class of a kind's matchmakers, which serve the same clients as the kind. A room's ID is its key.
+ * @param {number} seats @param {number} version @param {number} [oldestClient] @returns {RoomClass<any>}
+ */
+export const matchmakerFor = (seats, version, oldestClient) => class Matchmaker extends Room {
   static optimistic = true;
+  static oldestClient = oldestClient;
   version = version;
   state = { rooms: /** @type {OpenRoom[]} */ ([]), answers: /** @type {Record<string, string>} */ ({}) };
 

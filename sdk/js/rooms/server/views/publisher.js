@@ -3,9 +3,11 @@ import { WINDOW } from "../../shared/protocol.js";
 import { Events, onlineSetOf } from "./events.js";
 import { OptimisticUpdates } from "./optimistic.js";
 import { Sender, fieldsOf } from "./sender.js";
+import { entryOf } from "./shared-parts.js";
 import { Views } from "./views.js";
 /** @import { Room, Session } from "@trunkline/backend" */
 /** @import { Down, Reply } from "../../shared/protocol.js" */
+/** @import { ClientVersions } from "../client-version.js" */
 /** @import { Emitted, Snapshot } from "../host/run.js" */
 /** @import { FrameStream } from "../realtime/frame-stream.js" */
 /** @import { Viewer } from "./views.js" */
@@ -83,7 +85,7 @@ export class Publisher {
   #retry;
 
   /**
-   * @param {Room} room @param {Snapshot} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+   * @param {Room} room @param {Snapshot} loaded @param {{ clients: ClientVersions, life: string }} identity determines each answer to a sync
    * @param {Source} source @param {boolean} isOptimistic
    */
   constructor(room, loaded, identity, source, isOptimistic) {
@@ -164,7 +166,7 @@ export class Publisher {
   #owe({ session, sync, stream, replaced, replies = [] }) {
     if (!session) return;
     if (replaced) this.#subscribers.set(replaced, { isReplaced: true, owed: { replaced: true } });
-    if (sync !== undefined) return void this.#subscribers.set(session, { stream, owed: { sync, ...this.#identity, replies } });
+    if (sync !== undefined) return void this.#subscribers.set(session, { stream, owed: { sync, ...this.#identityFor(session), replies } });
     const subscriber = this.#subscribers.get(session);
     if (!subscriber) return; // the page gets its replies with its sync
     const owed = subscriber.owed ??= {};
@@ -172,9 +174,18 @@ export class Publisher {
     owed.replies.push(...replies);
   }
 
+  /** @param {Session} session @returns {Down} */
+  #identityFor(session) {
+    const { clients, life } = this.#identity, version = clients.of(session);
+    return { version, latest: version < clients.newest ? clients.newest : undefined, life };
+  }
+
   /** Updates every page that it can, and then throws the first exception. @param {Snapshot} snapshot @param {Change[]} changes */
   #show(snapshot, changes, isTick = false) {
-    const views = new Views(this.#source.viewerOf(snapshot)), events = new Events(changes), online = onlineSetOf(snapshot.online);
+    const events = new Events(changes), online = onlineSetOf(snapshot.online);
+    /** Clients of different versions must not share a view. @type {Map<number, Views>} */
+    const views = new Map();
+    const newViews = () => new Views(this.#source.viewerOf(snapshot)), { clients } = this.#identity;
     const round = { snapshot, isTick, isDeleted: this.committed.phase === "deleted", sender: new Sender() };
     clearTimeout(this.#retry);
     const errors = [];
@@ -184,7 +195,7 @@ export class Publisher {
       try {
         if (!subscriber) round.sender.send(session, [ownEvents]);
         else if (subscriber.isReplaced) update(session, subscriber, round, "", undefined);
-        else update(session, subscriber, round, ownEvents, online.has(session.user) ? views : undefined);
+        else update(session, subscriber, round, ownEvents, online.has(session.user) ? entryOf(views, clients.of(session), newViews) : undefined);
       } catch (error) {
         errors.push(error);
         if (subscriber) hold(session, subscriber);

@@ -13,6 +13,7 @@ export type Snapshot<Shown> = import("../shared/types.js").Snapshot<Shown>;
 export type Status = import("../shared/types.js").Status;
 export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & {
     version?: number;
+    onNewVersion?: (version: number) => void;
 };
 /** @template Rooms @typedef {import("../shared/types.js").Game<Rooms>} Game */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
@@ -23,8 +24,9 @@ export type GameOptions = Partial<App> & Omit<RoomOptions, "room" | "version" | 
 /** @typedef {import("../shared/types.js").Status} Status */
 /**
  * The options of `connect` in @trunkline/client, of which none is required. `remember` is true by default in a browser. `version` is the
- * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first.
- * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number }} GameOptions
+ * one that the page expects of all kinds. By default, it expects of each kind the version that it sees first. `onNewVersion` is
+ * called whenever the page joins or rejoins a room of a later version, whether or not that room still serves it.
+ * @typedef {Partial<App> & Omit<RoomOptions, "room" | "version" | "unreliable" | "keep"> & { version?: number, onNewVersion?: (version: number) => void }} GameOptions
  */
 /**
  * Logs the user in, as a guest unless there is a `token`, and returns the game's rooms. Write `connect<typeof rooms>()`.

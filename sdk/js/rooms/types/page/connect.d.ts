@@ -16,4 +16,4 @@ export type Open = (listener: Listener, options?: {
  */
 export declare function locate({ nodes, app }?: Partial<App>): App;
 /** @param {GameOptions} options @param {(open: Open, link: Link) => Connection} attach */
-export declare function connectWith(options: GameOptions, attach: (open: Open, link: Link) => Connection): Promise<any>;
+export declare function connectWith({ onNewVersion, ...options }: GameOptions, attach: (open: Open, link: Link) => Connection): Promise<any>;

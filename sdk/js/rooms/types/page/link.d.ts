@@ -17,6 +17,7 @@ export type Listener = Pick<Link, "receive" | "sync" | "noteConnection" | "end" 
 export type Dial = (link: Link) => Connection;
 export type Expectation = {
     version?: number;
+    onNewVersion?: (version: number) => void;
 };
 export type OpenCall = {
     n: number;

@@ -19,6 +19,8 @@ export declare function construct(Class: RoomClass, id: string): Room & import("
  * still resolve after their commit. Leave it off in a game that reveals secrets or random draws.
  *
  * A class with `static incremental = true` commits only its changes, and a full snapshot occasionally. Use it for large states.
+ *
+ * A class with `static oldestClient = 2` serves clients from version 2 up to its own `version`. `clientVersion()` tells them apart.
  */
 export declare class Room {
     /** The part of the room's name after the colon, or "" for a name without one. @readonly */

@@ -1,6 +1,6 @@
 export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
-export { caller, kick } from "./caller.js";
+export { caller, clientVersion, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
 export { RealtimeRoom, input } from "./realtime-room.js";
 export { Room, copy, event, refuse } from "./room.js";

@@ -51,11 +51,13 @@ export declare class TestGame<R extends Rooms> {
     /**
      * Opens a new page for a user, and returns its game object, as `connect` would.
      * @param {User} user an ID such as "ann", or the claims of a token
-     * @param {{ version?: number, region?: string }} [options] `region` is what `caller()` reports for this page, "local" by default
+     * @param {{ version?: number, onNewVersion?: (version: number) => void, region?: string }} [options] `version` and `onNewVersion` are as for
+     *   `connect`, so an earlier version plays as an old client. `region` is what `caller()` reports for this page, "local" by default
      * @returns {PlayableGame<R>}
      */
-    as(user: User, { version, region }?: {
+    as(user: User, { version, onNewVersion, region }?: {
         version?: number;
+        onNewVersion?: (version: number) => void;
         region?: string;
     }): PlayableGame<R>;
     /**

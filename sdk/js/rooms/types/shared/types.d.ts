@@ -112,7 +112,7 @@ type Events<R> = {
 export type View<R> = R extends {
     view(): infer Shown;
 } ? Frozen<Shown extends void ? null : Shown> : null;
-/** The status of a page's connection to a room. "outdated" means that the room has another version than the page, which must reload. */
+/** The status of a page's connection to a room. "outdated" means that the room does not serve the page's version, so the page must reload. */
 export type Status = "connecting" | "connected" | "reconnecting" | "outdated" | "closed";
 /** What a page knows of a room at one moment: the user's view, the connection's status, and why the room waits or is closed. */
 export interface Snapshot<Shown = any> {

@@ -1,4 +1,5 @@
 import { Call } from "../call.js";
+import { ClientVersions } from "../client-version.js";
 import { RealtimeSettings } from "../realtime/settings.js";
 import { Input } from "../realtime-room.js";
 import { Room } from "../room.js";
@@ -10,6 +11,7 @@ export declare class Kind {
     #private;
     name: string;
     version: number;
+    clients: ClientVersions;
     realtime: RealtimeSettings | undefined;
     /** The tick interval in milliseconds, or 0 for a kind without ticks. */
     tickEvery: number;

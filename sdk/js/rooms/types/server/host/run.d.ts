@@ -2,6 +2,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
 import type { Session } from "@trunkline/backend";
 import type { EventMessage } from "../../shared/protocol.js";
 import type { RoomClass } from "../../shared/types.js";
+import type { ClientVersions } from "../client-version.js";
 import type { Mirror } from "../realtime/mirror.js";
 import type { Phase } from "../storage/record.js";
 import type { SavedTask } from "../task.js";
@@ -18,6 +19,7 @@ export type Caller = {
     name?: string;
     region?: string;
     claims?: unknown;
+    version?: unknown;
     from?: string;
 };
 export type Access = keyof typeof PLACES | "write";
@@ -54,6 +56,7 @@ export type RoomContext = {
      * whether the room is a copy in a dry run
      */
     isCopy: boolean;
+    clients: ClientVersions;
     nameOf: (Class: RoomClass, id: string) => string;
     nameOfMember: (member: object) => string;
     sessions: () => Session[];
@@ -67,6 +70,7 @@ export type RoomContext = {
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../../shared/protocol.js" */
 /** @import { RoomClass } from "../../shared/types.js" */
+/** @import { ClientVersions } from "../client-version.js" */
 /** @import { Mirror } from "../realtime/mirror.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
@@ -74,7 +78,7 @@ export type RoomContext = {
  * An immutable snapshot of a room between two functions. `admitted` lists the users who may join while the room's seats are closed.
  * @typedef {{ state: object, online: readonly string[], alarmAt: number | null, tasks: readonly SavedTask[], phase: Phase, admitted?: readonly string[] }} Snapshot
  */
-/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, from?: string }} Caller */
+/** @typedef {{ user?: string, name?: string, region?: string, claims?: unknown, version?: unknown, from?: string }} Caller */
 /** What a function may do: everything, only read, or read and send events as an unsaved call or a task's work. @typedef {keyof typeof PLACES | "write"} Access */
 /**
  * @typedef {object} Invocation
@@ -91,6 +95,7 @@ export type RoomContext = {
  * @typedef {object} RoomContext
  * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
+ * @property {ClientVersions} clients
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
  * @property {() => Session[]} sessions
@@ -126,7 +131,7 @@ export declare function runOf(member: object): Run;
 /** Returns the current Run, whichever room it belongs to, or undefined outside a room's code. After its function's end, it acts like `runOf`. */
 export declare function currentRun(): Run | undefined;
 /** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
-export declare const callerOf: ({ user, name, info }: Pick<Session, "user" | "name" | "info">) => Caller;
+export declare function callerOf(session: Pick<Session, "user" | "name" | "info">): Caller;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
 /**
@@ -169,6 +174,8 @@ export declare class Run {
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
+    /** Reading it does not make a view personal, because views are shared only within a version. */
+    get clientVersion(): number;
     /** Lets one run serve the inputs of several users. @param {Caller} caller */
     actAs(caller: Caller): void;
     /** Like `caller`, but throws in a task, whose handlers look as if they still had the user who started it. */

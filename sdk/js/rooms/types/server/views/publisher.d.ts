@@ -1,6 +1,7 @@
 import { Sender } from "./sender.js";
 import type { Room, Session } from "@trunkline/backend";
 import type { Down, Reply } from "../../shared/protocol.js";
+import type { ClientVersions } from "../client-version.js";
 import type { Emitted, Snapshot } from "../host/run.js";
 import type { FrameStream } from "../realtime/frame-stream.js";
 import type { Viewer } from "./views.js";
@@ -82,10 +83,13 @@ export declare class Publisher {
     /** The room as of its last commit. */
     committed: Snapshot;
     /**
-     * @param {Room} room @param {Snapshot} loaded @param {Pick<Down, "version" | "life">} identity is part of each answer to a sync
+     * @param {Room} room @param {Snapshot} loaded @param {{ clients: ClientVersions, life: string }} identity determines each answer to a sync
      * @param {Source} source @param {boolean} isOptimistic
      */
-    constructor(room: Room, loaded: Snapshot, identity: Pick<Down, "version" | "life">, source: Source, isOptimistic: boolean);
+    constructor(room: Room, loaded: Snapshot, identity: {
+        clients: ClientVersions;
+        life: string;
+    }, source: Source, isOptimistic: boolean);
     /**
      * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
      * @param {Change} change
