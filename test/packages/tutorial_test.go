@@ -29,7 +29,7 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	second := site.build()
 
 	// Each player has a host of her own, because the windows of one origin are one user.
-	browser, hosts := harness.StartBrowser(t), []*staticHost{startHost(t, first), startHost(t, first), startHost(t, first)}
+	browser, hosts := harness.StartBrowser(t), []*staticHost{startHost(t, first), startHost(t, first)}
 	backend := site.startBackend(first)
 	ann, bob := browser.OpenStarter(t, hosts[0].url), browser.OpenStarter(t, hosts[1].url)
 	match := ann.Pair(bob)
@@ -46,30 +46,50 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	ann.Reload()
 	bob.Drop(3, 1)
 
-	// A third player gets the new page before the new backend runs, and the others get it afterwards.
+	// Two other players get the new page before the new backend runs, so they have to wait.
 	earlyHost := startHost(t, second)
 	eve := browser.OpenStarter(t, earlyHost.url+"#invite-eve")
 	earlyHost.checkWaitsWithoutReload(eve)
+	joeHost := startHost(t, second)
+	joe := browser.OpenStarter(t, joeHost.url)
+	joe.Click("nav button", "Find me a match")
+	joe.WaitUntil(`$("nav").textContent.includes("Updating the game")`)
+	joe.WaitUntil(`globalThis.newPage = true`)
+	joeHost.release.Store(&first) // as in a rollback
+	joe.WaitUntil(`!globalThis.newPage`)
+	joe.WaitText("nav button", "Find me a match")
+
+	// The match is finished on the old page, although Ann's host already has the new one.
 	ann.WaitDiscs(4)
+	for _, player := range []harness.StarterWindow{ann, bob} {
+		player.WaitUntil(`globalThis.oldPage = true`)
+	}
 	backend.Stop()
 	ann.Drop(4, 0)
 	site.startBackend(second)
 	eve.WaitText("h2", "Waiting for an opponent")
-	hosts[0].checkWaitsWithoutReload(ann)
-	joe := browser.OpenStarter(t, hosts[2].url)
-	joe.Click("nav button", "Find me a match")
-	joe.WaitUntil(`$("nav").textContent.includes("Updating the game")`)
-	for _, host := range hosts {
-		host.release.Store(&second)
-	}
+	hosts[0].release.Store(&second)
 	bob.Drop(5, 1)
 	ann.Drop(6, 0)
 	ann.WaitDiscs(7)
 	bob.WaitDiscs(7)
-	ann.WaitUntil(`$("h2").textContent === "You win"`)
-	bob.WaitUntil(`$("h2").textContent === $("main .seat0").firstChild.textContent + " wins"`)
-	joe.Click("nav button", "Find me a match")
-	joe.WaitText("h2", "Waiting for an opponent")
+	ann.WaitUntil(`globalThis.oldPage && $("h2").textContent === "You win"`)
+	bob.WaitUntil(`globalThis.oldPage && $("h2").textContent === $("main .seat0").firstChild.textContent + " wins"`)
+
+	// Ann reloads on the way to her next match. Bob's host has no new page yet, so he joins her on the old one.
+	ann.Click("header button", "Play again")
+	ann.WaitUntil(`!globalThis.oldPage && $("h2")?.textContent === "Waiting for an opponent"`)
+	bob.Click("header button", "Play again")
+	ann.WaitText("h2", "Your turn")
+	ann.Drop(0, 3)
+	bob.Drop(1, 3)
+	ann.WaitDiscs(2)
+	bob.WaitUntil(`globalThis.oldPage`)
+
+	hosts[1].release.Store(&second)
+	bob.Click("nav a", "Back to the menu")
+	bob.WaitUntil(`!globalThis.oldPage`)
+	bob.WaitText("nav button", "Find me a match")
 }
 
 // group returns the group of the pattern's first match.
@@ -89,21 +109,27 @@ func renameField(game project) {
 	game.run(`sed -i 's/\bcolumns\b/board/g' ` + strings.NewReplacer("`", "", " and ", " ").Replace(files))
 	for _, file := range []string{"server/game.ts", "server/match.ts"} {
 		_, diff, _ := strings.Cut(blockOf(t, tutorial, "--- "+file), "\n")
-		var before, after string
-		for line := range strings.Lines(diff) {
-			if line[0] != '+' {
-				before += line[1:]
-			}
-			if line[0] != '-' {
-				after += line[1:]
-			}
+		for hunk := range strings.SplitSeq(diff, "@@\n") {
+			applyHunk(game, file, hunk)
 		}
-		text := game.read(file)
-		if !strings.Contains(text, before) {
-			t.Fatalf("%s does not have the tutorial's lines:\n%s", file, before)
-		}
-		game.write(file, strings.Replace(text, before, after, 1))
 	}
+}
+
+func applyHunk(game project, file, hunk string) {
+	var before, after string
+	for line := range strings.Lines(hunk) {
+		if line[0] != '+' {
+			before += line[1:]
+		}
+		if line[0] != '-' {
+			after += line[1:]
+		}
+	}
+	text := game.read(file)
+	if !strings.Contains(text, before) {
+		game.t.Fatalf("%s does not have these lines:\n%s", file, before)
+	}
+	game.write(file, strings.Replace(text, before, after, 1))
 }
 
 func checkFitsPhone(window harness.StarterWindow) {

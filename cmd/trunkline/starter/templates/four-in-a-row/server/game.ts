@@ -10,8 +10,11 @@ export const INVITE_MS = 300_000;
 
 export const MAX_NAME_LENGTH = 30;
 
-/** Increment this when a room's state or view changes shape. Saved rooms then go through `migrate`, and open clients reload. */
+/** Increment this when a room's state or view changes shape. Saved rooms then go through `migrate`, and clients reload between matches. */
 export const VERSION = 1;
+
+/** The oldest client that the rooms still serve. If a change cannot support the previous one, set this to `VERSION`. */
+export const OLDEST_CLIENT = Math.max(VERSION - 1, 1);
 
 export type User = { user: string; name: string };
 

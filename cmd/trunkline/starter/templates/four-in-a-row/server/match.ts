@@ -1,11 +1,12 @@
 import { Room, call, refuse, seats } from "@trunkline/rooms";
 import { z } from "zod";
 import { COMPUTER, THINK_MS, chooseColumn } from "./computer.ts";
-import { type User, INVITE_MS, MAX_NAME_LENGTH, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
+import { type User, INVITE_MS, MAX_NAME_LENGTH, OLDEST_CLIENT, RESULT_MS, TURN_MS, VERSION, hasSpace, newGame, play, turnOf } from "./game.ts";
 
 /** One game between two players, who find it with `match()` or through its link. */
 export class Match extends Room {
   static optimistic = true; // players see a move before it is saved; remove this if your game reveals secrets or random draws
+  static oldestClient = OLDEST_CLIENT;
   version = VERSION;
   seats = seats(2);
   state = newGame();
@@ -78,7 +79,8 @@ export class Match extends Room {
 
   /** Whether every connected client is waiting for a new build, so that nobody can move. */
   #isEveryoneOutdated() {
-    return this.sessions.length > 0 && this.sessions.every(({ info }) => info.version && info.version !== String(VERSION));
+    const versions = this.sessions.map(({ info }) => Number(info.version || VERSION));
+    return versions.length > 0 && versions.every((version) => version < OLDEST_CLIENT || version > VERSION);
   }
 
   #seat() { return this.state.players.findIndex(({ user }) => user === this.user); }

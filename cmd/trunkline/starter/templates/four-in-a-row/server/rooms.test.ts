@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startGame } from "@trunkline/rooms/testing";
+import { OLDEST_CLIENT } from "./game.ts";
 import { rooms } from "./rooms.ts";
 
 // `npm run deploy` aborts if a test fails, so keep one that plays a whole match.
@@ -21,6 +22,16 @@ test("two players meet, and play their match to its end through a crash", async 
 
   await game.fireAlarm("match", ann.id);
   assert.equal(bob.status, "closed");
+});
+
+test("the oldest supported client plays against a current one", async (t) => {
+  const game = await startGame(t, rooms);
+  const ann = await game.as("ann", { version: OLDEST_CLIENT }).match.match();
+  const bob = await game.as("bob").match.match();
+
+  await ann.drop({ column: 0, moves: 0 });
+  await bob.drop({ column: 1, moves: 1 });
+  assert.equal(ann.state?.moves, 2);
 });
 
 test("only a friend with the link gets an invited seat", async (t) => {

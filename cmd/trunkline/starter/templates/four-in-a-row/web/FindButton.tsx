@@ -1,10 +1,12 @@
 import { isRefusal } from "@trunkline/rooms/client";
-import { useState } from "react";
+import { useEffect, useRef, useState } from "react";
 import { game, showFailure } from "./connection.ts";
 import { Notice } from "./Notice.tsx";
+import { takeInterruptedSearch, updateBeforeSearch } from "./updates.ts";
 
 /** Joins a match in the player's region, and puts its ID in the URL. */
 async function findMatch() {
+  await updateBeforeSearch();
   const match = await game.match.match();
   if (location.hash === `#${match.id}`) return location.reload(); // the last opponent has reopened the same link
   location.hash = match.id;
@@ -19,6 +21,10 @@ async function findMatch() {
 
 export function FindButton({ label }: { label: string }) {
   const [status, setStatus] = useState<"connecting" | "outdated">();
+  const button = useRef<HTMLButtonElement>(null);
+  useEffect(() => {
+    if (takeInterruptedSearch()) button.current!.click();
+  }, []);
 
   function onFailed(error: unknown) {
     setStatus(isRefusal(error) && error.code === "outdated" ? "outdated" : undefined);
@@ -30,5 +36,5 @@ export function FindButton({ label }: { label: string }) {
     findMatch().catch(onFailed);
   }
 
-  return <button className="action" disabled={Boolean(status)} onClick={find}>{status ? <Notice status={status} /> : label}</button>;
+  return <button ref={button} className="action" disabled={Boolean(status)} onClick={find}>{status ? <Notice status={status} /> : label}</button>;
 }

@@ -4,6 +4,7 @@ import { CallError, connect, isRefusal } from "@trunkline/rooms/play";
 import { VERSION } from "../server/game.ts";
 import type { rooms } from "../server/rooms.ts";
 import { settings } from "./settings.ts";
+import { onNewVersion } from "./updates.ts";
 
 const guest = {
   app: settings.app,
@@ -11,7 +12,7 @@ const guest = {
   remember: import.meta.env.DEV ? "tab" as const : true, // in development, each window is a separate player
 };
 
-export const game = await connect<typeof rooms>({ ...guest, version: VERSION }).catch((error: Error) => {
+export const game = await connect<typeof rooms>({ ...guest, version: VERSION, onNewVersion }).catch((error: Error) => {
   document.getElementById("root")!.textContent = error.message; // such as the reason for a ban
   return new Promise<never>(() => {}); // the game does not start
 });

@@ -2,7 +2,7 @@ import { RealtimeRoom, input, seats } from "@trunkline/rooms";
 import { z } from "zod";
 import { Leaderboard } from "./leaderboard.ts";
 import { applyInput, newGame, step, takeSeat } from "./rules.ts";
-import { SEATS, TICK_MS, VERSION, isTimeUp, shipOf, standings } from "./state.ts";
+import { OLDEST_CLIENT, SEATS, TICK_MS, VERSION, isTimeUp, shipOf, standings } from "./state.ts";
 
 const Axis = z.number().min(-1).max(1);
 const Steering = z.object({ x: Axis, y: Axis, aim: z.number().min(-Math.PI).max(Math.PI), fire: z.boolean() });
@@ -12,6 +12,7 @@ const LINGER_MS = 15_000;
 
 /** One match. */
 export class Arena extends RealtimeRoom {
+  static oldestClient = OLDEST_CLIENT;
   version = VERSION;
   tickEvery = TICK_MS;
   inputsPerPacket = 1; // twice the packets, but shots reach the backend a tick sooner

@@ -1,5 +1,5 @@
 import { Room, refuse } from "@trunkline/rooms";
-import { VERSION } from "./state.ts";
+import { OLDEST_CLIENT, VERSION } from "./state.ts";
 
 type Result = { user: string; name: string; kills: number; won: boolean };
 export type Row = { user: string; name: string; wins: number; kills: number; matches: number };
@@ -9,6 +9,7 @@ const SHOWN_ROWS = 8;
 
 export class Leaderboard extends Room {
   static incremental = true; // a result changes only a few of the rows
+  static oldestClient = OLDEST_CLIENT;
   version = VERSION;
   state = { rows: [] as Row[] };
 

@@ -4,7 +4,7 @@ import { smooth } from "@trunkline/rooms/play";
 import { startGame } from "@trunkline/rooms/testing";
 import { steer } from "./physics.ts";
 import { rooms } from "./rooms.ts";
-import { type Game, HEALTH, SEATS, type Ship, shipOf } from "./state.ts";
+import { type Game, HEALTH, OLDEST_CLIENT, SEATS, type Ship, shipOf } from "./state.ts";
 
 const RIGHT = { x: 1, y: 0, aim: 0, fire: false };
 const FIRE = { x: 0, y: 0, aim: 0, fire: true };
@@ -157,4 +157,14 @@ test("quick match fills a match in the player's region, until its last quarter",
   await tick();
   assert.notEqual(await quickMatch("eve"), ann.id);
   await assert.rejects(invite("friend"), { code: "closed" });
+});
+
+test("the oldest supported client joins a match and flies", async (t) => {
+  const { app, ann, tick, place } = await startMatch(t);
+  const bob = await app.as("bob", { version: OLDEST_CLIENT }).arena.match();
+  await place(1, { x: 100, vx: 0 });
+
+  bob.steer(RIGHT);
+  await tick();
+  assert.ok(shipOf(ann.state!, "bob")!.vx > 0);
 });

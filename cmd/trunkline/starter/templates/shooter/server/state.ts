@@ -1,5 +1,8 @@
-/** Increment this when the state or an input changes shape, and add `migrate` to both rooms. Open clients are then asked to reload. */
+/** Increment this when the state or an input changes shape, and add `migrate` to both rooms. Clients then reload between matches. */
 export const VERSION = 1;
+
+/** The oldest client that the rooms still serve. If a change cannot support the previous one, set this to `VERSION`. */
+export const OLDEST_CLIENT = Math.max(VERSION - 1, 1);
 
 export const TICK_RATE = 30;
 export const TICK_MS = 1000 / TICK_RATE;

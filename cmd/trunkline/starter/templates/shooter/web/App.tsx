@@ -1,8 +1,9 @@
-import { useEffect, useState, useSyncExternalStore } from "react";
+import { useEffect, useRef, useState, useSyncExternalStore } from "react";
 import { Leaderboard } from "./Leaderboard.tsx";
 import { Match } from "./Match.tsx";
 import { client, saveNickname } from "./connection.ts";
 import { COLORS, HULL } from "./shapes.ts";
+import { takeInterruptedSearch, updateBeforeSearch } from "./updates.ts";
 
 function onHashChange(notify: () => void) {
   addEventListener("hashchange", notify);
@@ -25,6 +26,11 @@ export function App() {
   const [arena, setArena] = useState(() => match && match === sessionStorage.entered ? client.arena(match) : undefined); // after a reload
   const [nickname, setNickname] = useState<string>(localStorage.nickname ?? "");
   const [search, setSearch] = useState({ busy: false, error: "" });
+  const form = useRef<HTMLFormElement>(null);
+
+  useEffect(() => {
+    if (takeInterruptedSearch()) form.current?.requestSubmit();
+  }, []);
 
   // Leave the match when the URL changes, as with the Back button.
   useEffect(() => onHashChange(() => {
@@ -41,6 +47,7 @@ export function App() {
 
     try {
       await arena?.close();
+      if (!invitation) await updateBeforeSearch();
       await saveNickname(nickname.trim() || "Pilot");
       const found = invitation ? client.arena(invitation) : await client.arena.match();
       sessionStorage.entered = found.id;
@@ -57,7 +64,7 @@ export function App() {
 
   const action = match ? "Join the match" : "Play";
   return <main className="screen start">
-    <form onSubmit={(event) => {
+    <form ref={form} onSubmit={(event) => {
       event.preventDefault();
       void enter(match);
     }}>

@@ -5,6 +5,7 @@ import { Leaderboard } from "./Leaderboard.tsx";
 import { type ArenaHandle, client } from "./connection.ts";
 import { play } from "./play.ts";
 import { COLORS } from "./shapes.ts";
+import { reloadWhenDeployed } from "./updates.ts";
 import { explainWait } from "./waiting.ts";
 
 type Props = { game: Game };
@@ -77,7 +78,7 @@ function Result({ game, playAgain }: Props & { playAgain: () => void }) {
 
 /** Returns why the player cannot play on, or undefined if they can. */
 function explainEnd({ status, error }: ArenaHandle) {
-  if (status === "outdated") return "The game was updated. Reload the page";
+  if (status === "outdated") return "Updating the game…";
   if (status !== "closed") return undefined;
   if (!isRefusal(error)) return error?.message ?? "The match has ended";
   return { full: "This match is full", closed: "This match is almost over" }[error.code] ?? "The match has ended";
@@ -88,6 +89,7 @@ export function Match({ arena, playAgain }: { arena: ArenaHandle; playAgain: () 
   const [, rerender] = useReducer((count) => count + 1, 0);
 
   useEffect(() => arena.subscribe(() => rerender()), [arena]);
+  useEffect(() => arena.status === "outdated" ? reloadWhenDeployed() : undefined, [arena.status]);
   // oxlint-disable-next-line react/exhaustive-deps -- a hot reload replaces `play`, and StrictMode would keep the old one running
   useEffect(() => play(canvas.current!, arena), [arena, play]);
 

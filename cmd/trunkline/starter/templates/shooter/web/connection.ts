@@ -5,6 +5,7 @@ import type { Arena } from "../server/arena.ts";
 import type { rooms } from "../server/rooms.ts";
 import { VERSION } from "../server/state.ts";
 import { settings } from "./settings.ts";
+import { onNewVersion } from "./updates.ts";
 
 export type ArenaHandle = Handle<Arena>;
 
@@ -14,7 +15,7 @@ const guest = {
   remember: import.meta.env.DEV ? "tab" as const : true, // in development, each window is a separate player
 };
 
-export const client = await connect<typeof rooms>({ ...guest, version: VERSION }).catch((error: Error) => {
+export const client = await connect<typeof rooms>({ ...guest, version: VERSION, onNewVersion }).catch((error: Error) => {
   document.getElementById("root")!.textContent = error.message; // such as the reason for a ban
   return new Promise<never>(() => {}); // the game does not start
 });
