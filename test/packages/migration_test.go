@@ -22,8 +22,9 @@ var measureMigration = flag.Bool("measure-migration", false,
 type migrationReport struct {
 	Moves, Refused int
 	// Migrated counts the matches that an old client played on both versions of the room.
-	Migrated  int
-	SlowestMs float64
+	Migrated int
+	// Probes are saved calls between the moves.
+	SlowestMoveMs, SlowestProbeMs int
 }
 
 func TestTutorialMigrationRefusesNoMove(t *testing.T) {

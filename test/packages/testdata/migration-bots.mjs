@@ -8,12 +8,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { issueToken } from "@trunkline/backend";
 import { connect, isRefusal } from "@trunkline/rooms/play";
 
-const MATCHES = 5, THINK_MS = 100, COLUMNS = 7;
+const MATCHES = 5, COLUMNS = 7;
+/** A turn is slow enough for a match to outlast a rollout. A saved call every PROBE_MS finds the pauses that fall between two moves. */
+const THINK_MS = 2500, PROBE_MS = 50;
 /** Filling the columns in turn completes a diagonal with this many moves. */
 const MOVES = 22;
 const { NODE_URL: nodes, APP_SECRET: secret } = process.env, app = createHash("sha256").update(secret).digest("hex");
 const isPublished = () => existsSync(process.argv[2]);
-const report = { moves: 0, refused: 0, migrated: 0, slowestMs: 0 };
+const report = { moves: 0, refused: 0, migrated: 0, slowestMoveMs: 0, slowestProbeMs: 0 };
 
 async function until(condition) {
   while (!condition()) await sleep(5);
@@ -58,11 +60,20 @@ class Bot {
     this.match = await this.attempt(() => this.game.match.match(key));
   }
 
+  async think() {
+    for (const end = performance.now() + THINK_MS; performance.now() < end && !isPublished(); await sleep(PROBE_MS)) {
+      if (this.match.status === "outdated") return; // the move measures that pause
+      const start = performance.now();
+      await this.match.rename(`bot ${Math.round(start)}`);
+      report.slowestProbeMs = Math.max(report.slowestProbeMs, Math.round(performance.now() - start));
+    }
+  }
+
   /** Returns the view after a move, and checks that it has the shape that this version reads. */
   async move(moves) {
     const start = performance.now();
     await this.attempt(() => this.match.drop({ column: moves % COLUMNS, moves }));
-    report.slowestMs = Math.max(report.slowestMs, Math.round(performance.now() - start));
+    report.slowestMoveMs = Math.max(report.slowestMoveMs, Math.round(performance.now() - start));
     report.moves++;
     if (this.match.status === "outdated") return undefined; // the move was in flight
 
@@ -86,7 +97,7 @@ async function playMatches(key) {
     const isOldRoom = !("board" in bots[0].match.state);
     let state;
     for (let moves = 0; moves < MOVES; moves++) {
-      await sleep(THINK_MS);
+      await bots[moves % 2].think();
       state = await bots[moves % 2].move(moves);
     }
     if (isOldRoom && state?.board && state.columns) report.migrated++;
