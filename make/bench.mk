@@ -64,3 +64,6 @@ bench-shooter: build ## measure the shooter in Chromium over a WebSocket and ove
 bench-scan: build test/postgres/node_modules/.package-lock.json ## measure the scan of 10,000 and 100,000 stored rooms (installs PostgreSQL): make bench-scan SCAN=postgres
 	@$(INSTALL_POSTGRES)
 	@$(WITH_BINARY) go test -tags e2e ./test/postgres -run '^$$' -bench 'Scan/$(SCAN)' -benchtime 1x -timeout 30m
+
+bench-migration: build ## measure the slowest move during the tutorial's migration, with and without oldestClient
+	@$(WITH_BINARY) go test -tags e2e ./test/packages -count=1 -v -run TestTutorialMigration -measure-migration

@@ -190,15 +190,17 @@ export class TestApp {
   /**
    * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
    * @param {string} room @param {User} user
-   * @param {{ region?: string }} [options] `region` becomes the `session.info.region`, as if the player's node were there. The default is "local"
+   * @param {{ region?: string, version?: string }} [options] `region` becomes the `session.info.region`, as if the player's node were there.
+   *   The default is "local". `version` becomes the `session.info.version`
    */
   async join(room, user, options = {}) {
     const { ports, roster } = this.#stage;
     checkText("room", room, 1, 64);
-    checkKeys("option", options, ["region"]);
-    const { region } = options;
+    checkKeys("option", options, ["region", "version"]);
+    const { region, version = "" } = options;
+    checkText("version", version, 0, 64);
     if (region !== undefined) checkRegion("region", region);
-    const address = { port: ports.tcp, app: appOf(this.access.secret), room, token: this.#token(user), region };
+    const address = { port: ports.tcp, app: appOf(this.access.secret), room, token: this.#token(user), region, version };
     const player = new Player(typeof user === "string" ? user : user.user, address, { journal: this.#journal, roster, format: this.#format });
     await player.reconnect();
     return player;

@@ -14,7 +14,7 @@ import { HOST } from "./node.js";
 /** @import { Markers } from "./markers.js" */
 /** @import { PlayerEvents } from "./player.js" */
 
-/** @typedef {{ port: number, app: string, room: string, token: string, region?: string }} Address */
+/** @typedef {{ port: number, app: string, room: string, token: string, region?: string, version?: string }} Address */
 /** @typedef {PlayerEvents & { note(event: string): void, changed(): void }} SessionEvents */
 
 /** The interval of heartbeats, which are needed because a node closes a connection that stays silent. */
@@ -56,7 +56,7 @@ export class ClientSession {
   }
 
   connect() {
-    const { port, app, room, token } = this.#address;
+    const { port, app, room, token, version = "" } = this.#address;
     const socket = connect({ port, host: HOST, noDelay: true });
     const heartbeats = setInterval(() => this.#write({ type: HEARTBEAT }), HEARTBEAT_MS).unref();
     this.#socket = socket;
@@ -84,7 +84,7 @@ export class ClientSession {
     socket.write(HELLO);
     this.#write({
       type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Buffer.from(app, "hex"), client: this.id, name: Buffer.from(room),
-      token: Buffer.from(token), next: this.#kept[0]?.seq ?? this.#lastSent + 1, seen: this.#lastReceived,
+      token: Buffer.from(token), version: Buffer.from(version), next: this.#kept[0]?.seq ?? this.#lastSent + 1, seen: this.#lastReceived,
     });
   }
 

@@ -192,7 +192,8 @@ export class TestGame {
       onNewVersion,
       dial: (room) => (link) => {
         this.#links.add(link);
-        return new RealtimeConnection(link, (listener) => new KitConnection(() => this.app.join(room, user, { region }), listener), { isStepped: true });
+        const join = () => this.app.join(room, user, { region, version: String(version ?? "") });
+        return new RealtimeConnection(link, (listener) => new KitConnection(join, listener), { isStepped: true });
       },
       call: (link, name, input) => RealtimeConnection.of(link)?.isInput(name) ? link.call(name, input) : this.#finish(`the call ${name}`, link.call(name, input)),
     }), (joining) => this.#finish("a match", joining));

@@ -95,6 +95,15 @@ test("a client outside the range is outdated, and learns only of later versions"
   assert.throws(clientVersion, /only in a room's function/);
 });
 
+test("join and the sessions know the version of a test's client", async (t) => {
+  class Joined extends Tenths {
+    join() { this.state.tenths = 10 * clientVersion(); }
+  }
+  const game = await start(t, { score: Joined });
+  assert.deepEqual(await game.as("ann", { version: 1 }).score().joined, { points: 1 });
+  assert.equal(await game.do("score", "", ({ sessions }) => sessions[0].info.version), "1");
+});
+
 test("a class may use the new names for something else", async (t) => {
   for (const own of [undefined, "1", true, () => 1, { version: 1 }, 1.5, 7]) {
     class Own extends Room {
