@@ -49,10 +49,11 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 
 	var f wire.Frame
 	var theirs wire.MoreFeatures
+	var cluster wire.Incarnation
 	done, err := readFrame(c.r, &f)
 	hasOffer := err == nil && f.Type == wire.Offer
 	if hasOffer {
-		theirs = wire.DecodeOffer(f.Payload)
+		theirs, cluster = wire.DecodeOffer(f.Payload), wire.ClusterOfOffer(f.Payload)
 		done()
 		done, err = readFrame(c.r, &f)
 	}
@@ -69,7 +70,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 
 	a, err := newAttachment(c, answer.Features, &f)
 	if err == nil && hasOffer {
-		a.more = theirs & backendOffer
+		a.more, a.cluster = theirs&backendOffer, cluster
 		a.sendControl(offerFrame(backendOffer))
 		a.Flush()
 	}

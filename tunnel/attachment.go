@@ -21,6 +21,7 @@ type Attachment struct {
 	more       wire.MoreFeatures // likewise offered by both ends
 	nodeRegion string            // empty without wire.FeatureNodeRegion
 	app        wire.AppID        // zero without wire.FeaturePosts
+	cluster    wire.Incarnation  // zero if the node is too old to tell
 
 	// Run's reading goroutine passes lists of nodes, searches for stored rooms and changes of the grace period to these callbacks.
 	// They are set before Run.

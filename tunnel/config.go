@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Config has the limits, timeouts and callbacks for either end of a tunnel, and its log, clock and counters.
@@ -44,6 +45,8 @@ type Config struct {
 	Traces bool
 	// CanRegister, if set, answers the probes of backends. It reports whether a registration is likely to succeed at once.
 	CanRegister func() bool
+	// Cluster, if set, returns the incarnation of the node's cluster, by which backends tell that another cluster uses their store.
+	Cluster func() wire.Incarnation
 	// Region is the node's region.
 	Region string
 	// Nodes, if set, has the addresses of the cluster's nodes, which the tunnel sends to backends that ask for them.

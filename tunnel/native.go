@@ -55,12 +55,13 @@ func (t *native) Confirm(app wire.AppID, backend wire.BackendID, gen wire.Gen) {
 	if t.hello.Features&wire.FeaturePosts != 0 {
 		body.App = app
 	}
+	cluster := t.cluster()
 
 	b := t.w.Acquire()
 	if !t.helloSent && !t.closed.Load() {
 		b = t.appendHello(b)
 		if t.hello.Features&wire.FeatureMore != 0 {
-			b = wire.AppendFrame(b, offerFrame(nodeOffer))
+			b = wire.AppendFrame(b, nodeOfferFrame(cluster))
 		}
 		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	}

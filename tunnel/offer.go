@@ -16,6 +16,20 @@ func offerFrame(features wire.MoreFeatures) *wire.Frame {
 	return &wire.Frame{Type: wire.Offer, Payload: features.Append(nil)}
 }
 
+func nodeOfferFrame(cluster wire.Incarnation) *wire.Frame {
+	return &wire.Frame{Type: wire.Offer, Payload: wire.AppendNodeOffer(nil, nodeOffer, cluster)}
+}
+
+func (t *native) cluster() wire.Incarnation {
+	if t.cfg.Cluster == nil {
+		return wire.Incarnation{}
+	}
+	return t.cfg.Cluster()
+}
+
+// Cluster returns the incarnation of the node's cluster, or zero if the node is too old to tell.
+func (a *Attachment) Cluster() wire.Incarnation { return a.cluster }
+
 // Supports reports whether both the backend and its node have listed feature in their Offer frames.
 func (a *Attachment) Supports(feature wire.MoreFeatures) bool { return a.more&feature != 0 }
 

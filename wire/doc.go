@@ -144,7 +144,8 @@
 //	                  the PostResult of that try. The payload may have up to MaxRegionalPostPayload bytes.
 //	41 Offer          │ payload
 //	                  With FeatureMore, the sender's MoreFeatures, with the lowest bits first. O sends it directly after its hello,
-//	                  and B as its first frame after Registered. Unknown bits are ignored.
+//	                  and B as its first frame after Registered. Unknown bits are ignored. O may pad the bits to 8 bytes, and append
+//	                  its cluster's Incarnation.
 //	42 Fetch          │ seq │ index │ size │ payload
 //	                  With MoreFetch, a part of a request from B to O, or of its response. See "Fetches".
 //

@@ -109,6 +109,26 @@ func (m MoreFeatures) Append(dst []byte) []byte {
 	return dst
 }
 
+// Incarnation is the random ID that a cluster gets when it is formed, restored or recovered. Zero means unknown.
+type Incarnation [16]byte
+
+// AppendNodeOffer appends the payload of a node's Offer frame to dst: the feature bits in 8 bytes, and then the cluster's incarnation.
+// Without an incarnation, it is like Append.
+func AppendNodeOffer(dst []byte, m MoreFeatures, cluster Incarnation) []byte {
+	if cluster == (Incarnation{}) {
+		return m.Append(dst)
+	}
+	return append(binary.LittleEndian.AppendUint64(dst, uint64(m)), cluster[:]...)
+}
+
+// ClusterOfOffer returns the incarnation in the payload of a node's Offer frame, or zero if the node is too old to send one.
+func ClusterOfOffer(p []byte) (cluster Incarnation) {
+	if len(p) >= 8+len(cluster) {
+		copy(cluster[:], p[8:])
+	}
+	return cluster
+}
+
 // DecodeOffer returns the feature bits in the payload of an Offer frame. It ignores the bits that MoreFeatures cannot hold.
 func DecodeOffer(p []byte) MoreFeatures {
 	var word [8]byte

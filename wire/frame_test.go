@@ -119,6 +119,11 @@ var goldenFrames = []struct {
 		"00000004 29 00 0102",
 	},
 	{
+		"offer of a node",
+		Frame{Type: Offer, Payload: AppendNodeOffer(nil, MoreRetries|1<<9, Incarnation{0: 0xab, 15: 0xcd})},
+		"0000001a 29 00 0102000000000000 ab0000000000000000000000000000cd",
+	},
+	{
 		"fetch",
 		Frame{Type: Fetch, Seq: 9, Index: FetchBegin, Size: 40000, Payload: []byte("hi")},
 		"00000018 2a 00 0000000000000009 0000000000000000 00009c40 6869",

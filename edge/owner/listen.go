@@ -16,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file is the first half of the registrar: it accepts connections, and reads their registrations.
@@ -175,6 +176,7 @@ func (r *registrar) readRegistration(ctx context.Context, nc net.Conn, secure se
 	cfg.Region = r.env.Config.Region
 	cfg.NodeLease = lease.Permit{Node: r.env.Lease, Waived: func() bool { return permit.Exempt() }}
 	cfg.CanRegister = func() bool { return r.env.TakesTunnel() && r.env.Gate.HearsLeader() }
+	cfg.Cluster = func() wire.Incarnation { return r.env.Table.Incarnation() }
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
 		_, refusal := r.authenticate(reg)
 		return refusal == ""
