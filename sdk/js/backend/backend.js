@@ -21,6 +21,7 @@ import { Backoff } from "./network/nearer.js";
 import { Kinds } from "./room/kinds.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
 import { safeLog } from "./log.js";
+import { StoreGuard, StoreInUseError } from "./commit/guard.js";
 import { DEGRADED } from "./commit/monitor.js";
 import { NodeDialer, parseFallback, waitAtMost } from "./network/nodes.js";
 import { DialError } from "./network/outbound.js";
@@ -97,6 +98,9 @@ export { issueToken } from "./token.js";
  *   moves or is released. Event streams are not waited for. It is 20,000 by default, and at most one hour
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store/store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
+ * @property {"always" | "active" | "off"} [storeGuard] when the backend keeps other clusters out of `store`, which costs one read a second.
+ *   "active" means while it has rooms, so that an idle database can sleep. With "off", it also ignores other clusters. The default is
+ *   "always" for a directory, and otherwise "active"
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
  * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
@@ -148,7 +152,7 @@ export { issueToken } from "./token.js";
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "stayAtNode", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login",
   "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "retryPosts", "log",
-  "functionTimeout", "fallback",
+  "functionTimeout", "fallback", "storeGuard",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
@@ -240,6 +244,11 @@ export class Backend {
   #warnedOfGrace = false;
   #onAttached = () => {};
   #blockingLimit;
+  #guard;
+  /** Resolves when the backend may use its store in its current cluster. @type {Promise<void> | undefined} */
+  #admission;
+  /** @type {StoreInUseError | undefined} */
+  #storeInUse;
 
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
@@ -267,12 +276,14 @@ export class Backend {
       releaseAfter: checkStoreTime(options, "releaseAfter", 1),
       retryPosts: Boolean(options.retryPosts),
     }, options.store);
+    this.#guard = this.#makeGuard(options);
     const timeout = checkFunctionTimeout(options), ended = new AbortController();
     this.#blockingLimit = timeout === undefined ? undefined : new BlockingLimit(timeout, this.#router.log);
     const running = this.#run(targets, options.store).finally(() => {
       ended.abort();
       this.#nodes.stop();
       this.#stop.abort();
+      if (this.#storeInUse) throw this.#storeInUse;
     });
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
     this.ready = new Promise((resolve, reject) => {
@@ -281,8 +292,8 @@ export class Backend {
     });
     // The limit spares the program's startup. `closed` also reports the error.
     this.ready.then(() => this.#blockingLimit?.start(ended.signal), () => {});
-    /** Resolves after `close`. It rejects if the store is unusable at the start, or if a node rejects the backend permanently. */
-    this.closed = running.finally(() => waitAtMost(FINISH_MS, this.#router.evictAll()));
+    /** Resolves after `close`. It rejects if the store is unusable at the start or in use by another cluster, or if a node rejects the backend permanently. */
+    this.closed = running.finally(() => Promise.all([waitAtMost(FINISH_MS, this.#router.evictAll()), this.#guard?.leave()]));
   }
 
   /** The rooms on this backend. @returns {Room<RoomData, SessionData>[]} */
@@ -358,6 +369,32 @@ export class Backend {
       const backoff = nthPause(attached ? 1 : round, MIN_BACKOFF_MS, urgent ? MAX_URGENT_BACKOFF_MS : MAX_BACKOFF_MS);
       await sleep(randomInt(backoff / 2, backoff), undefined, { signal }).catch(() => {});
     }
+  }
+
+  /** @param {Options} options */
+  #makeGuard({ store, storeGuard: mode }) {
+    if (![undefined, "always", "active", "off"].includes(mode)) throw new TypeError('invalid storeGuard: use "always", "active" or "off"');
+    if (!store || mode === "off") return undefined;
+    const router = this.#router;
+    return new StoreGuard(store, mode, {
+      storeID: () => this.#registration.storeID, hasLease: () => router.lease.held, hasRooms: () => router.rooms.size > 0,
+    }, router.log);
+  }
+
+  /** Keeps the rooms from the store until the guard admits them, and stops the backend if it does not. @param {string | undefined} cluster */
+  #enterCluster(cluster) {
+    const admission = cluster ? this.#guard?.enter(cluster) : undefined;
+    if (!admission || admission === this.#admission) return;
+    this.#admission = admission;
+    admission.catch((error) => {
+      if (!(error instanceof StoreInUseError) || admission !== this.#admission) return;
+      this.#storeInUse = error;
+      this.#stop.abort();
+      this.#tunnel?.close();
+      this.#newest?.close();
+      this.#nodes.stop();
+    });
+    this.#router.store?.holdUntil(admission);
   }
 
   /** Logs at most one failure per address and minute. @param {string} address @param {string} message */
@@ -531,6 +568,7 @@ export class Backend {
       attached: () => {
         old?.abandon();
         this.#tunnel = tunnel;
+        this.#enterCluster(tunnel.cluster);
         this.#secret.settle(router.log);
         this.#nodes.accepted();
         if (dialed && !region) this.#region.take(tunnel, dialed.remote);
@@ -543,7 +581,8 @@ export class Backend {
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.sessions.expire()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
         this.#warnIfGraceIsIgnored(tunnel, address);
-        this.#onAttached();
+        if (this.#admission) this.#admission.then(this.#onAttached, () => {});
+        else this.#onAttached();
       },
       detached: () => {
         clearTimeout(rejoinTimer);

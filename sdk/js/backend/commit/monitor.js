@@ -64,6 +64,8 @@ export class StoreMonitor {
   #checkFile;
   /** The bucket's errors, with the call that has thrown them. @type {WeakMap<object, CallKind | undefined>} */
   #errors = new WeakMap();
+  /** What the rooms' calls wait for. It stays if it rejects. @type {Promise<void> | undefined} */
+  #admission;
 
   /** @param {Bucket} bucket @param {Log} log */
   constructor(bucket, log) {
@@ -116,6 +118,14 @@ export class StoreMonitor {
       }
       this.#health.setDoubt(false);
     }
+  }
+
+  /** Makes the rooms' calls wait until the backend may use the store, and fail if it may not. @param {Promise<void>} admission */
+  holdUntil(admission) {
+    this.#admission = admission;
+    admission.then(() => {
+      if (this.#admission === admission) this.#admission = undefined;
+    }, (error) => this.#errors.set(error, undefined));
   }
 
   /** Reports whether this monitor has seen the bucket throw an error, which a room's content has then not caused. @param {unknown} error */
@@ -280,6 +290,7 @@ export class StoreMonitor {
    * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
    */
   async #watchRoomCall(kind, call) {
+    while (this.#admission) await this.#admission;
     const start = performance.now(), { failedChecks } = this.#health;
 
     let timer;

@@ -68,6 +68,9 @@ export const MORE_POST_REGIONS = 4;
 /** The further features that the backend offers. They all fit into the first byte of an Offer. */
 export const MORE_FEATURES = MORE_RETRIES | MORE_FETCH | MORE_POST_REGIONS;
 
+/** Returns the cluster's incarnation in a node's Offer, in hexadecimal. Older nodes send none. @param {Uint8Array} payload */
+export const clusterOfOffer = (payload) => payload.length >= 24 ? Buffer.from(payload.subarray(8, 24)).toString("hex") : undefined;
+
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 

@@ -1,7 +1,7 @@
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "../codec.js";
 import {
   FEATURE_ALARMS, FEATURE_FINISH, FEATURE_GRACE, FEATURE_GRACE_CHANGES, FEATURE_NODES, FEATURE_PAUSE, FEATURE_RESUME, FEATURE_TRACE, FINISH,
-  FINISH_ASK, FINISH_BUSY, FINISH_PAUSE, FINISH_PAUSED, FINISH_TIME, GRACE, MORE_FEATURES, NODES, OFFER, decodeRegistered, encodeProbe,
+  FINISH_ASK, FINISH_BUSY, FINISH_PAUSE, FINISH_PAUSED, FINISH_TIME, GRACE, MORE_FEATURES, NODES, OFFER, clusterOfOffer, decodeRegistered, encodeProbe,
 } from "./bodies.js";
 import { CloseError } from "../checks.js";
 import { GraceFitter } from "./grace.js";
@@ -64,6 +64,8 @@ export class Tunnel {
   alarms = false;
   /** The ID of the backend's app. Only a node that supports posts tells it. @type {Buffer | undefined} */
   app;
+  /** The incarnation of the node's cluster, unless the node is too old to tell. @type {string | undefined} */
+  cluster;
   /** The bits of the node's hello. */
   features = 0;
   /** The further features that both ends have offered. */
@@ -365,6 +367,7 @@ export class Tunnel {
   #completeHandshake(frame) {
     if (frame.type === OFFER) {
       this.moreFeatures = frame.payload[0] & MORE_FEATURES;
+      this.cluster = clusterOfOffer(frame.payload);
       return this.send({ type: OFFER, payload: Uint8Array.of(MORE_FEATURES) });
     }
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);

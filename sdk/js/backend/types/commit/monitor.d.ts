@@ -40,6 +40,8 @@ export declare class StoreMonitor implements Bucket {
      * @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms
      */
     run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;
+    /** Makes the rooms' calls wait until the backend may use the store, and fail if it may not. @param {Promise<void>} admission */
+    holdUntil(admission: Promise<void>): void;
     /** Reports whether this monitor has seen the bucket throw an error, which a room's content has then not caused. @param {unknown} error */
     hasThrown(error: unknown): boolean;
     /**

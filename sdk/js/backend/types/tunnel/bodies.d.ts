@@ -41,6 +41,8 @@ export declare const FETCH = 42, MORE_FETCH = 2;
 export declare const MORE_POST_REGIONS = 4;
 /** The further features that the backend offers. They all fit into the first byte of an Offer. */
 export declare const MORE_FEATURES: number;
+/** Returns the cluster's incarnation in a node's Offer, in hexadecimal. Older nodes send none. @param {Uint8Array} payload */
+export declare const clusterOfOffer: (payload: Uint8Array) => string | undefined;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

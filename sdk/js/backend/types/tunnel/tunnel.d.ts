@@ -94,6 +94,8 @@ export declare class Tunnel {
     alarms: boolean;
     /** The ID of the backend's app. Only a node that supports posts tells it. @type {Buffer | undefined} */
     app: Buffer | undefined;
+    /** The incarnation of the node's cluster, unless the node is too old to tell. @type {string | undefined} */
+    cluster: string | undefined;
     /** The bits of the node's hello. */
     features: number;
     /** The further features that both ends have offered. */
