@@ -60,6 +60,7 @@ type Backend struct {
 	stepper     stepping.Driver      // runs the ticks in a test, or is nil; Run sets it before the first room exists
 	postWatcher stepping.PostWatcher // nil outside the test kit; set like stepper
 	agent       *agenthooks.Hooks    // nil unless an agent runs a process for each room; set like stepper
+	guard       *commit.Guard        // nil without a store, or with GuardOff; set like stepper
 
 	isCopy     bool        // the Backend belongs to a rehearsal; never changes
 	isHindered atomic.Bool // the rehearsal's room has tried a fetch that a copy may not make
@@ -131,7 +132,8 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 
 // Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, Run calls
 // [Backend.FinishRequests], closes the tunnel, calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an
-// error if BackendConfig.Store is unusable at the start, or if the node permanently rejects the backend.
+// error if BackendConfig.Store is unusable at the start or in use by another cluster, or if the node permanently rejects
+// the backend.
 func (b *Backend) Run(ctx context.Context) error {
 	err := b.checkStore(ctx)
 	if ctx.Err() != nil {
@@ -147,13 +149,21 @@ func (b *Backend) Run(ctx context.Context) error {
 	b.connector.host = fakenet.HostOf(ctx)
 	stepping.OfferHurry(ctx, b.hurryPosts)
 
-	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
+	serving, stop := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer stop(nil)
 	defer context.AfterFunc(ctx, func() {
 		b.FinishRequests()
-		stop()
+		stop(nil)
 	})()
-	return b.run(serving)
+	if b.guard = b.newGuard(stop); b.guard != nil {
+		defer b.guard.Leave()
+	}
+
+	err = b.run(serving)
+	if cause := context.Cause(serving); errors.Is(cause, ErrStoreInUse) {
+		return cause
+	}
+	return err
 }
 
 // run dials the nodes in turn with a backoff, and serves each tunnel until it ends. It returns nil when ctx ends, and an error when a node
@@ -225,6 +235,9 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *dialSchedule) 
 // serve resumes the rooms on a registered tunnel, runs them until the tunnel ends, and then suspends them. It calls OnAttached before and
 // OnDetached after, and looks for a replacement of the tunnel meanwhile. It returns that replacement, if any, and why the tunnel has ended.
 func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule) (next *registered, err error) {
+	if b.guard != nil {
+		b.guard.Enter(ctx, a.Cluster())
+	}
 	att := newAttachment(b, a)
 	b.resumeRooms(att)
 	b.attached.Store(att)

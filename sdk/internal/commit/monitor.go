@@ -61,6 +61,8 @@ type StoreMonitor struct {
 
 	retryWorkedAt atomic.Pointer[time.Time] // when a room has last committed after the bucket had rejected it; the rooms set it
 
+	admission atomic.Pointer[admission] // nil unless a Guard holds back the rooms' calls
+
 	mu          sync.Mutex           // guards the next two fields, and checkCall.progressAt
 	succeededAt [callKinds]time.Time // when a room's call of each kind has last succeeded
 	waiting     *checkCall           // nil between the calls of checks
@@ -348,6 +350,9 @@ func (m *StoreMonitor) judge(c *checkCall, err error) error {
 // that write. It gives up with errStoreHangs after maxCallTime, or after storeTimeout if a check has failed meanwhile. A store.Writer
 // expects that such a call may still take effect.
 func (m *StoreMonitor) watchRoomCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
+	if err := m.awaitAdmission(ctx); err != nil {
+		return bucketError{err, kind}
+	}
 	ctx, cancel := m.limitCall(ctx)
 	defer cancel()
 

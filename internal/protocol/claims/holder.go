@@ -1,0 +1,57 @@
+package claims
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"runtime"
+	"strings"
+	"syscall"
+)
+
+// holder is the content of a claim's file.
+type holder struct {
+	Host    string `json:"host"`
+	PID     int    `json:"pid"`
+	Machine string `json:"machine"` // the scope of PID, or empty if that is unknown
+}
+
+func thisProcess() holder {
+	host, _ := os.Hostname()
+	h := holder{Host: host, PID: os.Getpid()}
+	if runtime.GOOS != "linux" {
+		h.Machine = host
+		return h
+	}
+
+	// Containers and cloned hosts can share a host name.
+	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	namespace, namespaceErr := os.Readlink("/proc/self/ns/pid")
+	if bootErr == nil && namespaceErr == nil {
+		h.Machine = host + " " + strings.TrimSpace(string(boot)) + " " + namespace
+	}
+	return h
+}
+
+func (h holder) encode() []byte {
+	data, _ := json.Marshal(h) // strings and numbers always encode
+	return append(data, '\n')
+}
+
+func decodeHolder(data []byte) (h holder) {
+	_ = json.Unmarshal(data, &h) // the holder of a corrupt file can still respond
+	return h
+}
+
+// hasExited reports whether the holder was a process of this machine, and no longer exists.
+func (h holder) hasExited() bool {
+	if h.Machine == "" || h.Machine != thisProcess().Machine || h.PID <= 0 {
+		return false
+	}
+	process, err := os.FindProcess(h.PID)
+	if err != nil { // only Windows looks the process up
+		return !errors.Is(err, os.ErrPermission)
+	}
+	defer func() { _ = process.Release() }()
+	return errors.Is(process.Signal(syscall.Signal(0)), os.ErrProcessDone)
+}
