@@ -37,9 +37,13 @@ func (a *scanApp) expectStoreInUse(holder *scanApp) {
 		Save:  func(*sdk.Room) ([]byte, error) { return nil, nil },
 	})
 	harness.Check(a.t, err)
-	ctx, cancel := context.WithTimeout(a.t.Context(), time.Minute)
-	defer cancel()
-	err = backend.Run(ctx)
+	result := make(chan error, 1)
+	harness.Go(a.t, func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		result <- backend.Run(ctx)
+	})
+	err = <-result
 	if !errors.Is(err, sdk.ErrStoreInUse) || !strings.Contains(err.Error(), "serves the cluster "+holder.nodes[0].ClusterStatus().Incarnation[:12]) {
 		a.t.Fatalf("the second cluster's backend returned %v", err)
 	}

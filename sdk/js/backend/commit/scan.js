@@ -2,6 +2,7 @@
 // and sdk/internal/commit/scan.go has the same rules and limits.
 
 import { createHash } from "node:crypto";
+import { StoreInUseError } from "./guard.js";
 import { IS_DIRECTORY } from "../store/buckets.js";
 import { isId, readRoom } from "../store/inspect.js";
 /** @import { Log } from "../backend.js" */
@@ -72,7 +73,8 @@ export class StoreScanner {
     try {
       return { code: STORED, user: await this.#page(app, from) };
     } catch (error) {
-      this.#log.warn("trunkline: cannot scan the store for alarms and unsent posts; the cluster will retry:", error);
+      const isStopping = error instanceof StoreInUseError; // the backend reports that itself
+      if (!isStopping) this.#log.warn("trunkline: cannot scan the store for alarms and unsent posts; the cluster will retry:", error);
       return { code: UNREADABLE };
     }
   }
