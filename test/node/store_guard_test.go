@@ -67,9 +67,9 @@ func (a *scanApp) files() map[string]string {
 
 func TestSecondClusterChangesNothingInALiveStore(t *testing.T) {
 	testScan(t, 1, func(older *scanApp) {
-		time.Sleep(5 * time.Minute) // a cluster's generation counts minutes
+		time.Sleep(time.Minute) // a cluster's generation counts minutes
 		production := older.otherCluster()
-		time.Sleep(5 * time.Minute) // likewise
+		time.Sleep(time.Minute) // likewise
 		younger := older.otherCluster()
 
 		production.start("one", production.dir)
