@@ -143,7 +143,7 @@ func TestBackendThatStartsInAnOutageIsAdmittedAfterIt(t *testing.T) {
 			}
 			return nil
 		}})
-		time.Sleep(time.Until(recovery))
+		time.Sleep(time.Until(recovery)) // the outage lasts this long
 		a.expectFired(3)
 	})
 }
