@@ -57,11 +57,23 @@ start_backend() {
         break 2
       fi
     done
-    [ ${#allowed[@]} -gt 0 ] || return 0
+    if [ ${#allowed[@]} = 0 ]; then
+      keeps_running "$1" || break
+      return 0
+    fi
     sleep 0.2
   done
   show_log "$1"
   fail "the backend of release $1 does not start"
+}
+
+# keeps_running RELEASE watches a host's first release, and one with new variables. A backend finds out only after it has connected
+# that another cluster uses its database, and then exits.
+keeps_running() {
+  [ ! -e /opt/game/serial ] || [ -e "/etc/game/$1.env" ] || return 0
+  before=$(for_services "$1" systemctl show --value -p MainPID)
+  sleep 3
+  [ "$(for_services "$1" systemctl show --value -p MainPID)" = "$before" ]
 }
 
 restarts_of() { systemctl show --value -p NRestarts "game@$1"; }

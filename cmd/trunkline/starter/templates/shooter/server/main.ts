@@ -6,4 +6,5 @@ import { store } from "./store.ts";
 // `functionTimeout` restarts the backend after an endless loop.
 // `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
 // `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
-serve(rooms, { store, grace: 200, functionTimeout: 15_000, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
+// `storeGuard` keeps other clusters, such as staging, out of the database. Remove it if a serverless database must sleep while idle.
+serve(rooms, { store, storeGuard: "always", grace: 200, functionTimeout: 15_000, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
