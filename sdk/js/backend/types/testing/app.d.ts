@@ -113,10 +113,12 @@ export declare class TestApp<RoomData = any> {
     /**
      * Connects a player to a room, waits for the handler `join`, and returns the Player. A refusal rejects with a CloseError.
      * @param {string} room @param {User} user
-     * @param {{ region?: string }} [options] `region` becomes the `session.info.region`, as if the player's node were there. The default is "local"
+     * @param {{ region?: string, version?: string }} [options] `region` becomes the `session.info.region`, as if the player's node were there.
+     *   The default is "local". `version` becomes the `session.info.version`
      */
     join(room: string, user: User, options?: {
         region?: string;
+        version?: string;
     }): Promise<Player>;
     /** Creates a room as a user, and returns its ID. @param {User} user @param {RequestInit["body"]} [data] for the handler `create` @returns {Promise<string>} */
     create(user: User, data?: RequestInit["body"]): Promise<string>;

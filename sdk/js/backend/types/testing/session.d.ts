@@ -7,6 +7,7 @@ export type Address = {
     room: string;
     token: string;
     region?: string;
+    version?: string;
 };
 export type SessionEvents = PlayerEvents & {
     note(event: string): void;
