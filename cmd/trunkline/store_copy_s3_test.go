@@ -12,13 +12,16 @@ import (
 
 // plainS3 is an S3 server without conditional writes. It rejects them with 501, or else ignores the condition.
 type plainS3 struct {
-	rejects bool
-	files   sync.Map
+	rejects, isGoogle bool
+	files             sync.Map
 }
 
 func (s *plainS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	key := strings.TrimPrefix(r.URL.Path, "/")
 	data, exists := s.files.Load(key)
+	if s.isGoogle {
+		w.Header().Set("X-Guploader-Uploadid", "1")
+	}
 	switch {
 	case s.rejects && r.Header.Get("If-None-Match") != "":
 		w.WriteHeader(http.StatusNotImplemented)
@@ -51,8 +54,8 @@ func (s *plainS3) list(w io.Writer, prefix string) {
 
 func TestOnlyABackupWorksWithoutConditionalWrites(t *testing.T) {
 	t.Parallel()
-	for _, rejects := range []bool{true, false} {
-		server := httptest.NewServer(&plainS3{rejects: rejects})
+	for _, service := range []*plainS3{{rejects: true}, {}, {isGoogle: true}} {
+		server := httptest.NewServer(service)
 		defer server.Close()
 		dir, restored := newStoreWithARoom(t), t.TempDir()
 		runStore(t, exitOK, dir, "copy", "--to", server.URL, "--to-prefix", "backup")

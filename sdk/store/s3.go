@@ -39,7 +39,7 @@ type S3 struct {
 	HTTPClient *http.Client
 }
 
-// ErrNoConditionalWrites means that an S3 server has rejected a conditional PUT as not implemented.
+// ErrNoConditionalWrites means that an S3 server has rejected a conditional PUT as not implemented, or is known to ignore the condition.
 var ErrNoConditionalWrites = errors.New("the server does not support conditional writes (If-None-Match), which backends need; " +
 	"use it only for backups")
 
@@ -176,16 +176,19 @@ func (s S3) key(folder, name string) string {
 	return strings.TrimPrefix(path.Join(s.Prefix, folder, name), "/")
 }
 
-var errGoogle = errors.New("a bucket of Google Cloud Storage is unsupported, because it ignores If-None-Match in writes; " +
-	"use another S3 server or a shared directory")
+var errGoogle = fmt.Errorf("a bucket of Google Cloud Storage is unsupported as a store: %w", ErrNoConditionalWrites)
 
-// address returns the URL of a key in the bucket, with the given query. It fails if s.URL is no HTTP(S) URL, or is Google Cloud Storage.
+func isGoogle(host string) bool {
+	return strings.HasSuffix("."+strings.ToLower(host), ".storage.googleapis.com")
+}
+
+// address returns the URL of a key in the bucket, with the given query. It fails if s.URL is not an HTTP(S) URL.
 func (s S3) address(key string, query url.Values) (*url.URL, error) {
 	base := strings.TrimSuffix(strings.TrimSpace(s.URL), "/")
 	u, err := url.Parse(base + "/" + strings.ReplaceAll(escape(key), "%2F", "/"))
 	switch {
-	case err == nil && (u.Scheme == "gs" || strings.HasSuffix("."+strings.ToLower(u.Hostname()), ".storage.googleapis.com")):
-		return nil, errGoogle
+	case err == nil && u.Scheme == "gs":
+		return nil, errors.New("invalid S3.URL; Google Cloud Storage can hold only backups, at https://storage.googleapis.com/BUCKET")
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 		return nil, errors.New("invalid S3.URL; use an HTTP address, such as https://BUCKET.s3.REGION.amazonaws.com")
 	}

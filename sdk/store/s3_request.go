@@ -83,6 +83,9 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.isConditional() && isGoogle(address.Hostname()) { // it would overwrite the file
+		return nil, errGoogle
+	}
 
 	refreshed := false
 	for attempt := 1; ; attempt++ {
@@ -125,8 +128,8 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 }
 
 // send signs the S3 request if there are credentials, sends it once, and returns the body of a successful response. It turns a failure
-// status into fs.ErrExist, fs.ErrNotExist or a statusError, and any response of Google Cloud Storage into errGoogle. timeout limits the
-// wait for the response's header.
+// status into fs.ErrExist, fs.ErrNotExist or a statusError, and Google Cloud Storage's response to a conditional PUT into errGoogle.
+// timeout limits the wait for the response's header.
 func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Credentials, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -156,7 +159,7 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	r.hasVersion = resp.Header.Get("X-Amz-Version-Id") != "" && !strings.HasSuffix(strings.ToLower(address.Hostname()), ".r2.cloudflarestorage.com")
 	data, err := readLimited(resp.Body)
 	switch status := resp.StatusCode; {
-	case resp.Header.Get("X-Guploader-Uploadid") != "":
+	case r.isConditional() && resp.Header.Get("X-Guploader-Uploadid") != "":
 		return nil, errGoogle
 	case status/100 == 2:
 		return data, err
@@ -179,13 +182,13 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 }
 
 // isTemporary reports whether an error of send that is not a statusError may disappear within seconds. All may, except an untrusted
-// certificate, an unknown host, a wrong scheme, errGoogle, ErrNoConditionalWrites, and a file that exists or is missing.
+// certificate, an unknown host, a wrong scheme, ErrNoConditionalWrites, and a file that exists or is missing.
 func isTemporary(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	dns, _ := errors.AsType[*net.DNSError](err)
 	unknownHost := dns != nil && dns.IsNotFound
 	return !untrusted && !unknownHost && !errors.Is(err, http.ErrSchemeMismatch) && !errors.Is(err, ErrNoConditionalWrites) &&
-		!errors.Is(err, errGoogle) && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist)
+		!errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist)
 }
 
 // statusError is an S3 response that reports a failure. It has the request's method and path, the HTTP status, S3's error code, the

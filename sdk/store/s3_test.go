@@ -334,9 +334,27 @@ func TestS3RefreshesCredentials(t *testing.T) {
 	})
 }
 
+func TestGoogleCloudStorageHoldsOnlyBackups(t *testing.T) {
+	for _, address := range []string{"https://storage.googleapis.com/games", "https://games.storage.googleapis.com"} {
+		bucket := transport(func(r *http.Request) *http.Response {
+			if r.Header.Get("If-None-Match") != "" {
+				t.Errorf("%s got a conditional write", address)
+			}
+			resp := respond(200, "0000000a")
+			resp.Header.Set("X-Guploader-Uploadid", "1")
+			return resp
+		}).bucket()
+		bucket.URL = address
+		_, err := Check(t.Context(), bucket)
+		expectError(t, err, "Google Cloud Storage is unsupported")
+		if err := bucket.Put(t.Context(), "room-1", "seal", nil); err != nil {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
+
 func TestS3InterpretsItsURL(t *testing.T) {
 	for address, want := range map[string]string{
-		"https://storage.googleapis.com/games": "Google Cloud Storage", "https://games.storage.googleapis.com": "Google Cloud Storage",
 		"gs://games": "Google Cloud Storage", "s3://games": "invalid S3.URL", "": "invalid S3.URL",
 	} {
 		_, err := S3{URL: address}.address("key", nil)
