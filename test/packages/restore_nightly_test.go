@@ -14,9 +14,17 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-const backupPage = "operations/backup.md"
+const (
+	backupPage = "operations/backup.md"
+	// retryBackup does what the hourly timer does, and waits for the success.
+	retryBackup = `systemctl start game-backup-retry
+		timeout 120 sh -c 'while [ -e /var/lib/game-backup.unfinished ] || [ "$(systemctl is-active game-backup)" != inactive ]; do sleep 0.2; done'`
+	// The hourly timer would interfere with a test's failed backups.
+	pauseRetries = "systemctl stop game-backup-retry.timer; "
+)
 
 // The commands come from the manual. Nobody joins a room between the restore and the check of the store.
 func TestDeployedGameIsRestoredAfterADisaster(t *testing.T) {
@@ -29,7 +37,7 @@ func TestDeployedGameIsRestoredAfterADisaster(t *testing.T) {
 	game.write("deploy.env", "GREETING=from-the-backup")
 	w.publishRecords(game.isRejected("deploy", "has no A or AAAA record yet"))
 	game.succeeds("deploy", "keeps daily backups")
-	w.servers["iad"].run("! systemctl is-active game-backup.timer")
+	w.servers["iad"].run("systemctl is-active game-backup.timer game-backup-retry.timer")
 
 	backup := game.backUpUnderLoad()
 	saved := game.roomsInBackup(backup)
@@ -54,6 +62,86 @@ func TestDeployedGameIsRestoredAfterADisaster(t *testing.T) {
 	game.undoMistake(clocks)
 	game.checkBackupSecrets()
 	game.checkFailingBackups()
+}
+
+func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
+	w := newInternet(t)
+	game, bucket := newTradingGame(w), w.startBucket()
+	fra, iad := w.boot("fra"), w.boot("iad")
+	game.list(bucket, "fra", "iad")
+	game.isRejected("deploy", "backup-bucket needs")
+	game.write("deploy.env", bucketKeys+"wrong")
+	w.publishRecords(game.isRejected("deploy", "has no A or AAAA record yet"))
+	game.isRejected("deploy", "SignatureDoesNotMatch", "Nothing was changed")
+	game.write("deploy.env", bucketKeys)
+	game.succeeds("deploy", w.address("iad")+" keeps daily backups in /var/backups/game, and uploads them")
+	fra.run("! grep -r " + bucketSecret + " /etc/game.env /opt/game")
+
+	clocks := 0
+	wind := func() {
+		game.trader("wind", fmt.Sprint(clocks)).must()
+		clocks++
+		harness.WaitFor(t, "the clock", func() bool { return w.storedRooms("game").clocks == clocks })
+	}
+	wind()
+	fra.run("systemctl start game-backup")
+	wind()
+
+	// The upload fails, and its retry makes no second backup.
+	newest := iad.run(pauseRetries + `sed -i 's/^secret_access_key.*/&x/' /etc/game/backup-bucket.conf
+		if systemctl start game-backup 2>/dev/null; then exit 1; fi; ls /var/backups/game`)
+	game.succeeds("deploy", "Warning: the last backup failed on "+w.address("iad"))
+	if got := iad.run(retryBackup + "; ls /var/backups/game"); got != newest {
+		t.Fatalf("after the retry, the host has %q, want %q", got, newest)
+	}
+	game.isRejected("restore", "still has its rooms", "npm run restore -- "+newest)
+	fra.run("systemctl stop 'postgresql@*'")
+	game.expect("restore", false, "is not lost", "Nothing was changed")
+
+	restore := func(place, region string) {
+		t.Helper()
+		game.succeeds("restore", "Using the backup "+newest+" "+place, "min old")
+		w.liveRelease()
+		if got := w.roomsOn(region, "game").clocks; got != clocks {
+			t.Fatalf("the game from the backup %s has %d clocks, want %d", place, got, clocks)
+		}
+		game.trader("join").must()
+	}
+	w.replace("fra")
+	restore("on "+w.address("iad"), "fra")
+
+	harness.Check(t, w.servers["fra"].machine.Close())
+	w.servers["fra"].machine = nil
+	delete(w.servers, "fra")
+	game.list(bucket, "iad")
+	w.publishRecords(fmt.Sprintf("  %s. A %s", serverName, w.address("iad")))
+	game.expect("deploy", false, "npm run restore", "Nothing was changed")
+	restore("on "+w.address("iad"), "iad")
+
+	w.replace("iad")
+	restore("in the bucket", "iad")
+	if strings.Contains(game.said.String(), bucketSecret) {
+		t.Error("the bucket's secret key is in the output")
+	}
+}
+
+const (
+	bucketSecret = "word+word/word"
+	bucketKeys   = "TRUNKLINE_BACKUP_ACCESS_KEY=game\nTRUNKLINE_BACKUP_SECRET_KEY=" + bucketSecret
+)
+
+// startBucket starts MinIO with an empty bucket, and returns the line for deploy.yaml.
+func (w *internet) startBucket() string {
+	testenv.NeedTools(w.t, "minio", "rclone")
+	dir, host, address := w.t.TempDir(), w.network.Host("provider"), w.address("provider")+":9000"
+	harness.Check(w.t, os.Mkdir(dir+"/saves", 0o755))
+	cmd := host.Command("minio", "server", "--quiet", "--address", address, dir)
+	cmd.Env = append(os.Environ(), "HOME="+w.t.TempDir(), "MINIO_ROOT_USER=game", "MINIO_ROOT_PASSWORD="+bucketSecret, "MINIO_UPDATE=off", "MINIO_BROWSER=off")
+	harness.Start(w.t, "minio", cmd, nil)
+	harness.WaitFor(w.t, "MinIO", func() bool {
+		return host.Command("curl", "--fail", "--noproxy", "*", address+"/minio/health/cluster").Run() == nil
+	})
+	return "backup-bucket: http://" + address + "/saves"
 }
 
 func newTradingGame(w *internet) *deployedGame {
@@ -84,8 +172,8 @@ type trader struct {
 	t *testing.T
 }
 
-func (g *deployedGame) trader(action string) trader {
-	cmd := g.world.developer.Command("node", "--experimental-websocket", "trader.mjs", gameURL, action)
+func (g *deployedGame) trader(args ...string) trader {
+	cmd := g.world.developer.Command("node", append([]string{"--experimental-websocket", "trader.mjs", gameURL}, args...)...)
 	cmd.Dir, cmd.Env = g.dir, append(slices.Clone(g.env), "NODE_EXTRA_CA_CERTS=root.pem")
 	return trader{cmd, g.t}
 }
@@ -131,7 +219,7 @@ func (g *deployedGame) rejectCorruptCopies(backup string) {
 func (g *deployedGame) undoMistake(clocks int) {
 	w, fra := g.world, g.world.servers["fra"]
 	name := fra.run("systemctl is-active --quiet game-backup.timer; systemctl start game-backup; ls /var/backups/game")
-	g.isRejected("restore", name)
+	g.isRejected("restore", "still has its rooms", "npm run restore -- "+name)
 
 	// This guest's token has a key that the backup lacks.
 	for _, s := range w.servers {
@@ -176,7 +264,7 @@ func (g *deployedGame) checkFailingBackups() {
 	fra := g.world.servers["fra"]
 	g.write("server/main.ts", `import { serve } from "@trunkline/rooms"; import { rooms } from "./rooms.ts"; import { store } from "./store.ts";
 		serve(rooms, { store });`)
-	fra.run(`mount -t tmpfs -o size=40m,mode=700 none /var/backups/game; cd /var/backups/game
+	fra.run(pauseRetries + `mount -t tmpfs -o size=40m,mode=700 none /var/backups/game; cd /var/backups/game
 		for day in 1 2 3 4 5 6 7 8 9; do touch -d "2020-01-0$day" 2020010$day-040000.tar.gz; done
 		head -c 35M /dev/zero >filler; if systemctl start game-backup; then exit 1; fi
 		journalctl --unit game-backup | grep 'nearly full'; rm filler; test "$(ls -A | wc -l)" = 9`)
@@ -184,13 +272,13 @@ func (g *deployedGame) checkFailingBackups() {
 
 	fra.run("systemctl reset-failed game-backup; touch -h -d '3 days ago' /etc/systemd/system/timers.target.wants/game-backup.timer")
 	g.succeeds("deploy", "Warning: there has been no backup for 72 hours")
-	if kept := strings.Fields(fra.run("systemctl start game-backup; ls -A /var/backups/game")); len(kept) != 7 || kept[0] != "20200104-040000.tar.gz" {
+	if kept := strings.Fields(fra.run(retryBackup + "; ls -A /var/backups/game")); len(kept) != 7 || kept[0] != "20200104-040000.tar.gz" {
 		g.t.Errorf("the backups %q were kept, want the last seven", kept)
 	}
 
 	g.list("backups: off", "fra", "iad")
 	g.succeeds("deploy")
-	fra.run("! systemctl is-enabled game-backup.timer")
+	fra.run("! systemctl is-enabled game-backup.timer && ! systemctl is-enabled game-backup-retry.timer")
 }
 
 // tradingRooms summarizes a store of the trading game.
@@ -244,8 +332,10 @@ func summarize(t *testing.T, list string) (sum tradingRooms) {
 	return sum
 }
 
-func (w *internet) storedRooms(prefix string) tradingRooms {
-	return summarize(w.t, w.servers["fra"].run(
+func (w *internet) storedRooms(prefix string) tradingRooms { return w.roomsOn("fra", prefix) }
+
+func (w *internet) roomsOn(region, prefix string) tradingRooms {
+	return summarize(w.t, w.servers[region].run(
 		"runuser -u postgres -- trunkline store list --json --limit 10000 --store 'host=/run/postgresql port=7432 dbname=game role=game' --prefix "+prefix))
 }
 

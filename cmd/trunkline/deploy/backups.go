@@ -27,6 +27,8 @@ type backupState struct {
 	hasFailed bool
 	// isSupported means that the host's Trunkline is later than 0.6.0, which neither copies one snapshot nor sets a store aside.
 	isSupported bool
+
+	bucketConfig string // set by chooseBucket
 }
 
 func parseBackupState(facts map[string]string) backupState {
@@ -43,59 +45,86 @@ func parseBackupState(facts map[string]string) backupState {
 	return s
 }
 
-// backups schedules the daily backup. The first host makes it, because it has the default database.
+// backups schedules the daily backups. Two hosts each make their own, so that no host needs access to another.
 type backups struct {
 	*fleet
-	days *int // nil if an existing deployment has never chosen
+	days   *int    // nil if an existing deployment has never chosen
+	bucket *bucket // nil without one, and until the deployment has checked it
 }
 
 func newBackups(f *fleet) backups {
-	b := backups{f, f.file.backupDays}
+	b := backups{fleet: f, days: f.file.backupDays}
 	if h := f.first(func(h *host) bool { return h.backups.days != nil }); h != nil {
 		b.days = cmp.Or(b.days, h.backups.days)
 	}
 	hasPublished := func(h *host) bool {
 		return slices.ContainsFunc(h.releases, func(r release) bool { return !r.isPending })
 	}
-	if f.first(hasPublished) == nil {
+	if f.first(hasPublished) == nil || f.file.backupBucket != "" {
 		b.days = cmp.Or(b.days, new(defaultBackupDays))
 	}
 	return b
+}
+
+// makers returns the hosts that make backups: the first, and one more, in another region if possible.
+func (b backups) makers() *fleet {
+	first := b.hosts[0]
+	second := cmp.Or(b.first(func(h *host) bool { return h.region != first.region }), b.first(func(h *host) bool { return h != first }))
+	return b.where(func(h *host) bool { return b.days != nil && *b.days > 0 && (h == first || h == second) })
 }
 
 func (b backups) schedule() error {
 	if b.days == nil {
 		return nil
 	}
+	makers := b.makers().hosts
 	return b.each(func(h *host) error {
-		words := []string{"schedule_backups", strconv.Itoa(*b.days)}
-		if h == b.hosts[0] && *b.days > 0 {
-			words = append(words, backupProgram(*b.days, h.config.keyFile()), script("game-backup.service"), script("game-backup.timer"))
+		words, config := []string{"schedule_backups", strconv.Itoa(*b.days)}, ""
+		if slices.Contains(makers, h) {
+			words = append(words, backupProgram(*b.days, h.config.keyFile()))
+			for _, unit := range []string{"game-backup.service", "game-backup.timer", "game-backup-retry.service", "game-backup-retry.timer"} {
+				words = append(words, unit, script(unit))
+			}
+			if b.bucket != nil {
+				config = b.bucket.config()
+			}
+		}
+		if err := h.call("set_bucket", config); err != nil {
+			return err
 		}
 		return h.call(words...)
 	})
 }
 
 func backupProgram(days int, keyFile string) string {
-	return fmt.Sprintf("# 'trunkline deploy' replaces this file. Run it with 'systemctl start game-backup'.\nset -eu -o pipefail\n%s%smake_backup %d '%s'\n",
-		script("session.sh"), script("backup.sh"), days, strings.ReplaceAll(keyFile, "'", `'\''`))
+	return fmt.Sprintf(`# 'trunkline deploy' replaces this file. Run it with 'systemctl start game-backup'.
+set -eu -o pipefail
+%s
+if [ "${1:-}" = retry ]; then retry_backup %d; else make_backup %[2]d '%s'; fi
+`, script("session.sh")+script("backup.sh")+script("bucket.sh"), days, strings.ReplaceAll(keyFile, "'", `'\''`))
 }
 
 // report says how the backups were doing when the deploy began.
 func (b backups) report(isUpgraded bool) {
-	h := b.hosts[0]
-	switch state := h.backups; {
-	case b.days == nil:
+	if b.days == nil {
 		b.say("The game has no daily backup. To keep one for a week, add 'backups: %d' to %s.", defaultBackupDays, b.file.path)
-	case *b.days == 0:
-	case h.hasPackage && !state.isSupported && !isUpgraded:
-		b.say("Warning: Trunkline on %s is too old to make consistent backups. Deploy with --upgrade.", h)
-	case state.hasFailed:
-		b.say("Warning: the last backup failed. On %s, see 'journalctl -u game-backup', and retry with 'systemctl start game-backup'.", h)
-	case state.age > staleAfter:
-		b.say("Warning: there has been no backup for %.0f hours. On %s, see 'systemctl status game-backup game-backup.timer'.", state.age.Hours(), h)
-	default:
-		b.say("%s keeps daily backups in %s. Copy them elsewhere: %s", h, backupDirectory, backupManual)
+	}
+	makers := b.makers().hosts
+	for _, h := range makers {
+		switch state := h.backups; {
+		case h.hasPackage && !state.isSupported && !isUpgraded:
+			b.say("Warning: Trunkline on %s is too old to make consistent backups. Deploy with --upgrade.", h)
+		case state.hasFailed:
+			b.say("Warning: the last backup failed on %s, which retries hourly. See \"journalctl -u 'game-backup*'\" there.", h)
+		case state.age > staleAfter:
+			b.say("Warning: there has been no backup for %.0f hours. On %s, see 'systemctl status game-backup game-backup.timer'.", state.age.Hours(), h)
+		case b.bucket != nil:
+			b.say("%s keeps daily backups in %s, and uploads them to %s", h, backupDirectory, b.bucket)
+		case len(makers) == 1:
+			b.say("%s keeps daily backups in %s. To keep them if it is lost, add a host or a bucket: %s", h, backupDirectory, backupManual)
+		default:
+			b.say("%s keeps daily backups in %s", h, backupDirectory)
+		}
 	}
 }
 

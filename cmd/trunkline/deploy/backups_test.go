@@ -17,6 +17,7 @@ func TestOnlyNewDeploymentsGetBackupsByDefault(t *testing.T) {
 		{"new, turned off", "backups: off", "", "", "0"},
 		{"existing", "", published, "", "none"},
 		{"existing, turned on", "backups: 30", published, "", "30"},
+		{"existing, with a bucket", "backup-bucket: https://example.com/saves", published, "", "7"},
 		{"recorded", "", published, "30", "30"},
 		{"recorded as off", "", published, "0", "0"},
 		{"changed", "backups: 2", published, "30", "2"},
@@ -39,6 +40,21 @@ func TestOnlyNewDeploymentsGetBackupsByDefault(t *testing.T) {
 	}
 }
 
+func TestSecondBackupIsMadeInAnotherRegion(t *testing.T) {
+	for regions, want := range map[string]string{"fra": "[0]", "fra fra fra": "[0 1]", "fra fra iad syd": "[0 2]"} {
+		f := &fleet{}
+		for i, region := range strings.Fields(regions) {
+			f.hosts = append(f.hosts, &host{hostLine: hostLine{name: fmt.Sprint(i), region: region}})
+		}
+		if got := fmt.Sprint(backups{fleet: f, days: new(7)}.makers().hosts); got != want {
+			t.Errorf("%s: got the hosts %s, want %s", regions, got, want)
+		}
+		if off := (backups{fleet: f, days: new(0)}).makers().hosts; len(off) > 0 {
+			t.Errorf("%s: the hosts %s make backups that are turned off", regions, off)
+		}
+	}
+}
+
 func TestBackupsKeepPasswordsOffCommandLines(t *testing.T) {
 	testenv.NeedTools(t, "bash")
 	for url, want := range map[string]string{
@@ -46,7 +62,9 @@ func TestBackupsKeepPasswordsOffCommandLines(t *testing.T) {
 		"postgres://db:5432/game?application_name=a@b":              "postgres://db:5432/game?application_name=a@b||",
 		"postgres://ann:p%3As%2F$w%40+%25@[::1]:5432/game?a=b":      "postgres://ann@[::1]:5432/game?a=b|p:s/$w@+%|",
 		`postgresql://ann:a@b\n%41f@db/game`:                        `postgresql://ann@db/game|a@b\nAf|`,
-		"postgres://ann:a@db/game?password=b+%26&x=y&sslpassword=c": "postgres://ann@db/game?x=y&|b &|c",
+		"postgres://ann:a@one:7432,two:7432/game?a=b":               "postgres://ann@one:7432,two:7432/game?a=b|a|",
+		"postgres://ann@one:7432,two:7432/game":                     "postgres://ann@one:7432,two:7432/game||",
+		"postgres://ann:a@db/game?password=b+%26&x=y&sslpassword=c": "postgres://ann@db/game?x=y&|b+&|c",
 	} {
 		cmd := exec.Command("bash", "-s")
 		cmd.Env = []string{"URL=" + url}

@@ -6,20 +6,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// restoreFile exists on the hosts while a restore is unfinished.
+// restoreFile exists on the hosts while a restore is unfinished. It has the backup's name, unless that is a file on this computer.
 const restoreFile = "/opt/game/restore"
 
-// Restore returns the game to a backup, which is a file on this computer or the name of one on the first host. It sets up blank hosts as a
-// deploy does. A repeated restore starts over, and again sets aside whatever it finds.
+// Restore returns the game to a backup, which is a file on this computer or the name of one on a host or in the bucket. If backup is
+// empty, it takes the newest, but only if the game's rooms are lost. It sets up blank hosts as a deploy does. A repeated restore starts over,
+// and again sets aside whatever it finds.
 func Restore(ctx context.Context, cfg Config, backup string) error {
 	f, err := readFile(cfg.File)
 	if err != nil {
@@ -49,7 +48,10 @@ type restoration struct {
 	keeper *host  // has the unpacked backup
 	aside  string // names the prefix and the directory for the present data
 
-	saved           savedGame // set by check
+	// check sets these.
+	source          backupSource
+	isGuarded       bool // the user has named no backup, so the restore must replace no rooms
+	saved           savedGame
 	replacesCluster bool
 }
 
@@ -64,7 +66,10 @@ type savedGame struct {
 func (r *restoration) asideDirectory() string { return "/var/lib/" + r.aside }
 
 func (r *restoration) check(ctx context.Context, backup string) error {
-	name, err := r.locate(backup)
+	if err := r.chooseBucket(); err != nil {
+		return err
+	}
+	available, err := r.locate(backup)
 	if err != nil {
 		return err
 	}
@@ -80,11 +85,22 @@ func (r *restoration) check(ctx context.Context, backup string) error {
 	if err := r.uploadPackage(ctx); err != nil {
 		return err
 	}
-	if err := r.unpack(backup, name); err != nil {
+	if err := r.unpack(); err != nil {
+		if backup == "" {
+			err = available.suggest(err)
+		}
 		return fmt.Errorf("check the backup: %w", err)
 	}
 	if err := r.checkDatabase(); err != nil {
 		return fmt.Errorf("check DATABASE_URL: %w", err)
+	}
+	if r.isGuarded && !r.env.usesOwnDatabase() {
+		if state, err := r.inUserDatabase("probe_store"); err != nil {
+			return err
+		} else if state != "absent" {
+			return available.suggest(errors.New("the database at DATABASE_URL still has rooms, which may be newer than any backup. " +
+				"To use them on these hosts, run 'npm run deploy'"))
+		}
 	}
 	if r.replacesCluster, err = r.needsSnapshot(); err != nil {
 		return err
@@ -105,29 +121,27 @@ func (r *restoration) chooseStore() error {
 	return nil
 }
 
-// locate returns the backup's name on the first host, or "" for a file on this computer.
-func (r *restoration) locate(backup string) (name string, err error) {
-	if info, err := os.Stat(backup); err == nil && info.Mode().IsRegular() {
-		return "", nil
+// fetch puts the backup on the keeper. It returns its name there, or "" if it is in the session's directory.
+func (r *restoration) fetch() (name string, err error) {
+	switch from := r.source; {
+	case from.file != "":
+		r.fleet.say("%s: uploading %s", r.keeper, filepath.Base(from.file))
+		return "", r.keeper.wrap(r.keeper.uploadFile("backup.tar.gz", from.file))
+	case from.host == r.keeper:
+		return from.name, nil
+	case from.host != nil:
+		r.fleet.say("%s: copying the backup from %s", r.keeper, from.host)
+		return "", relayBackup(from.name, from.host, r.keeper, relayPartSize)
+	default:
+		r.fleet.say("%s: downloading the backup", r.keeper)
+		return "", r.keeper.call("with_bucket", r.backups.bucket.config(), "download_backup", from.name)
 	}
-	names := r.keeper.backups.names
-	if name = strings.TrimPrefix(backup, backupDirectory+"/"); slices.Contains(names, name) {
-		return name, nil
-	}
-
-	problem := "name a backup: a file on this computer, or one of the first host's"
-	if backup != "" {
-		problem = fmt.Sprintf("%q is neither a file on this computer nor a backup of the first host", backup)
-	}
-	return "", fmt.Errorf("%s. %s has:\n  %s", problem, r.keeper, cmp.Or(strings.Join(names, "\n  "), "none"))
 }
 
-func (r *restoration) unpack(file, name string) error {
-	if name == "" {
-		r.fleet.say("%s: uploading %s", r.keeper, filepath.Base(file))
-		if err := r.keeper.uploadFile("backup.tar.gz", file); err != nil {
-			return r.keeper.wrap(err)
-		}
+func (r *restoration) unpack() error {
+	name, err := r.fetch()
+	if err != nil {
+		return err
 	}
 	r.fleet.say("Checking the backup")
 	if err := r.keeper.call("unpack_backup", name); err != nil {
@@ -153,15 +167,22 @@ func (r *restoration) checkDatabase() error {
 	if r.env.usesOwnDatabase() {
 		return nil
 	}
+	_, err := r.inUserDatabase("check_database", r.aside)
+	return err
+}
+
+// inUserDatabase calls a function on the keeper with the user's database.
+func (r *restoration) inUserDatabase(words ...string) (string, error) {
 	u := r.env.database.urlFor(r.keeper)
 	if certificate := r.env.database.certificate; certificate != "" { // which the host may not have yet
 		directory, err := r.keeper.run("work_directory")
 		if err := errors.Join(err, r.keeper.upload("database.crt", []byte(certificate))); err != nil {
-			return r.keeper.wrap(err)
+			return "", r.keeper.wrap(err)
 		}
 		u.RawQuery = strings.Replace(u.RawQuery, r.env.database.certificatePath(), path.Join(directory, "database.crt"), 1)
 	}
-	return r.keeper.call("with_database", u.String(), r.saved.env.with(r.env.variables).get("PGPASSWORD"), "check_database", r.aside)
+	out, err := r.keeper.run(append([]string{"with_database", u.String(), r.saved.env.with(r.env.variables).get("PGPASSWORD")}, words...)...)
+	return strings.TrimSpace(out), r.keeper.wrap(err)
 }
 
 // needsSnapshot reports whether the backup's cluster must replace the present one. A cluster that still has the game stays, because it
@@ -202,7 +223,7 @@ func (r *restoration) apply(ctx context.Context) error {
 		return err
 	}
 	r.fleet.say("Stopping the backends")
-	if err := r.fleet.each(func(h *host) error { return h.call("begin_restore", r.asideDirectory()) }); err != nil {
+	if err := r.fleet.each(func(h *host) error { return h.call("begin_restore", r.asideDirectory(), r.source.name) }); err != nil {
 		return err
 	}
 	if r.replacesCluster {

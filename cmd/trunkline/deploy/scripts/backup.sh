@@ -2,18 +2,21 @@
 # Makes and prunes backups. The service game-backup runs a copy of this file.
 
 backups=/var/backups/game
+# This file exists from the start of a backup until its success, even across a reboot. Once only the upload remains, it has the backup's name.
+unfinished_backup=/var/lib/game-backup.unfinished
+backup_name='[0-9]{8}-[0-9]{6}\.tar\.gz'
 
 # use_database URL sets $database to the URL without its passwords, which it exports instead, to keep them off command lines.
 use_database() {
-  local value in_authority='^([a-z]+://[^:/?]*):([^/?]*)(@.*)$' in_query='^(.*[?&])(password|sslpassword)=([^&]*)&?(.*)$'
+  local in_authority='^([a-z]+://[^:/?]*):([^/?]*)(@.*)$' in_query='^(.*[?&])(password|sslpassword)=([^&]*)&?(.*)$'
   database=$1
   if [[ $database =~ $in_authority ]]; then
     database=${BASH_REMATCH[1]}${BASH_REMATCH[3]}
     export_decoded PGPASSWORD "${BASH_REMATCH[2]}"
   fi
   while [[ $database =~ $in_query ]]; do
-    database=${BASH_REMATCH[1]}${BASH_REMATCH[4]} value=${BASH_REMATCH[3]}
-    export_decoded "PG${BASH_REMATCH[2]^^}" "${value//+/ }"
+    database=${BASH_REMATCH[1]}${BASH_REMATCH[4]}
+    export_decoded "PG${BASH_REMATCH[2]^^}" "${BASH_REMATCH[3]}"
   done
 }
 
@@ -48,6 +51,7 @@ sparing_disk() {
 # make_backup DAYS KEYFILE needs the variables of /etc/game.env. The backup gets its name only when it is complete and on disk.
 make_backup() {
   umask 077
+  : >$unfinished_backup
   partial=$backups/.partial
   install -d -m 700 $backups
   rm -rf $partial
@@ -70,6 +74,29 @@ make_backup() {
   sync $backups
   echo "Saved $backups/$name"
   prune_backups "$1"
+  write_file $unfinished_backup 600 "$name"
+  finish_backup "$1" "$name"
+}
+
+# finish_backup DAYS NAME
+finish_backup() {
+  if [ -e "$bucket_config" ]; then
+    upload_backup "$2"
+    prune_bucket "$1"
+  fi
+  [ "$(<$unfinished_backup)" != "$2" ] || rm $unfinished_backup # unless another backup has begun
+}
+
+# retry_backup DAYS repeats only the upload if it can, so that an outage of the bucket does not fill the disk with backups.
+retry_backup() {
+  [[ -e $unfinished_backup && $(systemctl is-active game-backup) != activating ]] || return 0
+  name=$(<$unfinished_backup)
+  if [ -f "$backups/$name" ]; then
+    finish_backup "$1" "$name"
+    systemctl reset-failed game-backup 2>/dev/null || true
+  else
+    systemctl start --no-block game-backup
+  fi
 }
 
 # save_deployment DIRECTORY KEYFILE saves everything except the rooms.
@@ -89,7 +116,7 @@ list_backups() { find $backups/ -maxdepth 1 -name '*.tar.gz' -printf '%f\n' | so
 
 # prune_backups DAYS also keeps the last DAYS backups, so that neither extra backups nor a week of failures shortens the history.
 prune_backups() {
-  for old in $(list_backups | grep -Ex '[0-9]{8}-[0-9]{6}\.tar\.gz' | head -n "-$1"); do
+  for old in $(list_backups | grep -Ex "$backup_name" | head -n "-$1"); do
     find "$backups/$old" -mmin "+$(($1 * 24 * 60 - 120))" -delete -printf 'Deleted %p\n' # the timer's start varies by an hour
   done
 }
@@ -101,16 +128,20 @@ backup_age() {
   echo $(($(date +%s) - $(stat --format %Y $timer $backups/[0-9]*.tar.gz | sort -n | tail -n 1)))
 }
 
-# schedule_backups DAYS [SCRIPT SERVICE TIMER] records the setting. With the other arguments, this host makes the backups.
+# schedule_backups DAYS [SCRIPT UNIT TEXT...] records the setting. With the other arguments, this host makes backups.
 schedule_backups() {
   write_file /etc/game/backups 644 "$1"
   if [ $# = 1 ]; then
-    [ ! -e /etc/systemd/system/game-backup.timer ] || systemctl disable --quiet --now game-backup.timer
+    for timer in game-backup.timer game-backup-retry.timer; do
+      [ ! -e /etc/systemd/system/$timer ] || systemctl disable --quiet --now $timer
+    done
+    rm -f $unfinished_backup
     return
   fi
   write_file /opt/game/backup.sh 644 "$2"
-  write_file /etc/systemd/system/game-backup.service 644 "$3"
-  write_file /etc/systemd/system/game-backup.timer 644 "$4"
+  while shift 2 && [ $# -gt 0 ]; do
+    write_file "/etc/systemd/system/$1" 644 "$2"
+  done
   systemctl daemon-reload
-  systemctl enable --quiet --now game-backup.timer
+  systemctl enable --quiet --now game-backup.timer game-backup-retry.timer
 }

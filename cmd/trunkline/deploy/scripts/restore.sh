@@ -10,6 +10,14 @@ use_newest_program() {
 
 require_space() { has_space "$work" "$1" || fail "the disk of /var/tmp is too full for the backup; free some space"; }
 
+# read_backup NAME SIZE INDEX prints one part of a backup, for append_backup on another host.
+read_backup() { dd if="$backups/$1" bs="$2" skip="$3" count=1 iflag=fullblock status=none | base64 -w 0; }
+
+append_backup() {
+  require_space 0
+  cat "$work/part" >>"$work/backup.tar.gz"
+}
+
 # unpack_backup [NAME] unpacks one of the host's backups, or else the uploaded one, and rehearses its restore in a temporary directory.
 unpack_backup() {
   archive=$work/backup.tar.gz content=$work/backup
@@ -53,15 +61,26 @@ check_database() {
   trunkline store set-aside --store "$database" --prefix "$1" --to-prefix "$1"
 }
 
+# probe_store prints whether $database has the game's store: "found", "absent" or "unknown".
+probe_store() {
+  use_newest_program
+  problem=$(timeout 60 trunkline store list --store "$database" --prefix game --limit 1 2>&1 >/dev/null) || case $problem in
+    *'not every room is readable'*) ;;
+    *'has neither rooms nor'* | *'no backend has used this database'*) echo absent; return ;;
+    *) echo unknown; return ;;
+  esac
+  echo found
+}
+
 # restore_rooms ASIDE
 restore_rooms() {
   trunkline store set-aside --store "$database" --prefix game --to-prefix "$1"
   trunkline store copy --store "$work/backup/rooms" --to "$database" --to-prefix game --restore --parallel 8 >/dev/null
 }
 
-# begin_restore ASIDE stops the backends and a running backup. A reboot starts neither, and deploys fail until the restore has finished.
+# begin_restore ASIDE NAME stops the backends and a running backup. A reboot starts neither, and deploys fail until the restore has finished.
 begin_restore() {
-  write_file /opt/game/restore 644 ""
+  write_file /opt/game/restore 644 "$2"
   systemctl stop game-backup 2>/dev/null || true
   for dir in "$releases"/[0-9]*/; do
     [ ! -d "$dir" ] || stop_backend "$(basename "$dir")"

@@ -1,9 +1,9 @@
-// node trader.mjs URL ACTION plays as one guest, whose token it keeps in a file.
+// node trader.mjs URL ACTION [CLOCK] plays as one guest, whose token it keeps in a file.
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { login, userOf } from "@trunkline/client";
 import { connect, locate } from "@trunkline/rooms/client";
 
-const [nodes, action] = process.argv.slice(2);
+const [nodes, action, clock = "late"] = process.argv.slice(2);
 if (!existsSync("token")) writeFileSync("token", await login(locate({ nodes })));
 const token = readFileSync("token", "utf8"), game = await connect({ nodes, token });
 
@@ -13,7 +13,7 @@ for (const user of await Promise.all(bags.map((bag) => bag.joined))) {
 }
 
 if (action === "ship") await bags[0].ship();
-if (action === "wind") await bags[0].wind("late");
+if (action === "wind") await bags[0].wind(clock);
 if (action === "trade") {
   const forever = async (step) => { for (let n = 0; ; n++) await step(n); };
   await Promise.all([
