@@ -44,7 +44,8 @@ upload_backup() {
 }
 
 download_backup() {
-  sparing_disk "$work" bucket copyto "bucket:$1" "$work/backup.tar.gz"
+  require_space "$(bucket lsf --format s "bucket:$1")"
+  bucket copyto "bucket:$1" "$work/backup.tar.gz"
 }
 
 # prune_bucket DAYS also keeps the last DAYS days that have a backup. It counts days rather than files, because two hosts upload.
