@@ -68,7 +68,8 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 	w := newInternet(t)
 	game, bucket := newTradingGame(w), w.startBucket()
 	fra, iad := w.boot("fra"), w.boot("iad")
-	game.list(bucket, "fra", "iad")
+	syd := w.boot("syd")
+	game.list(bucket, "fra", "iad", "syd")
 	game.isRejected("deploy", "backup-bucket needs")
 	game.write("deploy.env", bucketKeys+"wrong")
 	w.publishRecords(game.isRejected("deploy", "has no A or AAAA record yet"))
@@ -76,6 +77,7 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 	game.write("deploy.env", bucketKeys)
 	game.succeeds("deploy", w.address("iad")+" keeps daily backups in /var/backups/game, and uploads them")
 	fra.run("! grep -r " + bucketSecret + " /etc/game.env /opt/game")
+	syd.run("test ! -e /etc/game/backup-bucket.conf && ! systemctl is-active game-backup.timer")
 
 	clocks := 0
 	wind := func() {
@@ -107,15 +109,27 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 		}
 		game.trader("join").must()
 	}
-	w.replace("fra")
-	restore("on "+w.address("iad"), "fra")
+	goOnWithout := func(lost string, regions ...string) {
+		harness.Check(t, w.servers[lost].machine.Close())
+		w.servers[lost].machine = nil
+		delete(w.servers, lost)
+		game.list(bucket, regions...)
+		var records string
+		for _, region := range regions {
+			records += fmt.Sprintf("  %s. A %s\n", serverName, w.address(region))
+		}
+		w.publishRecords(records)
+	}
 
-	harness.Check(t, w.servers["fra"].machine.Close())
-	w.servers["fra"].machine = nil
-	delete(w.servers, "fra")
-	game.list(bucket, "iad")
-	w.publishRecords(fmt.Sprintf("  %s. A %s", serverName, w.address("iad")))
+	// The cluster survives, and the new first host gets the backup from the other one.
+	goOnWithout("fra", "syd", "iad")
+	iad.run(`timeout 120 sh -c 'until trunkline backends --json >/root/backends && ! grep -q "nodeId.: *.fra-1" /root/backends; do sleep 1; done'`)
 	game.expect("deploy", false, "npm run restore", "Nothing was changed")
+	restore("on "+w.address("iad"), "syd")
+
+	// The last host has no quorum.
+	goOnWithout("syd", "iad")
+	iad.run("timeout 120 sh -c 'while trunkline health; do sleep 1; done'")
 	restore("on "+w.address("iad"), "iad")
 
 	w.replace("iad")
