@@ -3,10 +3,12 @@
 
 bucket_config=/etc/game/backup-bucket.conf
 
-# The empty environment keeps the game's own AWS_ and RCLONE_ variables from applying.
+# The empty environment keeps the game's own AWS_ and RCLONE_ variables from applying. rclone logs an error several times, so only its last
+# message is shown.
 bucket() {
-  env -i PATH="$PATH" HOME=/root rclone --config "$bucket_config" --quiet --contimeout 15s --retries 1 --low-level-retries 3 "$@"
-}
+  env -i PATH="$PATH" HOME=/root rclone --config "$bucket_config" --quiet --contimeout 15s --retries 1 --low-level-retries 3 "$@" 2>&1 >&4 |
+    awk 'sub(/^[0-9\/]+ [0-9:]+ /, "") { last = "" } { last = last $0 "\n" } END { printf "%s", last }' >&2
+} 4>&1
 
 print_bucket() { cat "$bucket_config" 2>/dev/null || true; }
 
