@@ -17,8 +17,8 @@ packages: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json
 deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## deploy the starters and the agent from the packages (needs root)
 	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
 
-long-deployments: host-release $(JS_TOOLS) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
-	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 60m -tags e2e,nightly ./test/packages \
+long-deployments: host-release $(JS_TOOLS) $(MINIO) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
+	@$(LOGGED) $(WITH_MINIO) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 60m -tags e2e,nightly ./test/packages \
 	  -run 'TestDeployedMatch|TestDeployedGame|TestDeployStops|TestDeployAdopts|TestDeployUses'
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)

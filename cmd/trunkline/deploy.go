@@ -92,12 +92,13 @@ type restoreCommand struct {
 	deployFileFlags
 	setupFlags
 	SwitchStore bool   `help:"Whether to restore into the default database although the hosts use a DATABASE_URL."`
-	Backup      string `arg:"" optional:"" placeholder:"FILE" help:"Backup file on this computer, or the name of one on the first host. Without it, the command lists those."`
+	Backup      string `arg:"" optional:"" placeholder:"FILE" help:"Backup file on this computer, or the name of one on a host or in the bucket. Default: the newest, if the rooms are lost."`
 }
 
 func (*restoreCommand) Help() string {
-	return `Run it as 'npm run restore -- BACKUP', and again after an interruption. It checks the backup, stops the game, sets the present
-rooms aside, and brings back the backup's rooms, release and variables. It also restores the cluster if that is lost.`
+	return `Run it as 'npm run restore', and again after an interruption. It checks the backup, stops the game, sets the present
+rooms aside, and brings back the backup's rooms, release and variables. It also restores the cluster if that is lost.
+If the game still has its rooms, it only lists the backups; name one with 'npm run restore -- BACKUP'.`
 }
 
 func (c *restoreCommand) Run(ctx context.Context, w *cli) error {

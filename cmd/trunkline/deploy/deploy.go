@@ -23,7 +23,8 @@
 //	processes.go   how many processes a release has on a host, and their memory
 //	fallback.go    the nodes that a backend uses while its own is down
 //	backups.go     the daily backup
-//	restore.go     restoring one
+//	bucket.go      its copy in an S3 bucket
+//	restore.go     restoring one, which restore_source.go finds
 //
 // [Run], [Rollback] and [Restore] own the package's goroutines, which end when they return.
 package deploy
@@ -182,6 +183,9 @@ func (d *deployment) check(ctx context.Context) (err error) {
 		deployed = h.env
 	}
 	d.env.variables.warnOfLiterals(d.fleet.say, deployed)
+	if err := d.checkBucket(); err != nil {
+		return err
+	}
 	d.fleet.say("Building the game")
 	if d.build, err = buildGame(ctx, filepath.Dir(d.File), d.fleet.file.zone, d.BuildOutput); err != nil {
 		return err
@@ -191,6 +195,9 @@ func (d *deployment) check(ctx context.Context) (err error) {
 
 func (d *deployment) checkHosts(ctx context.Context) error {
 	if err := d.fleet.checkNotRestoring(); err != nil {
+		return err
+	}
+	if err := d.chooseBucket(); err != nil {
 		return err
 	}
 	if err := errors.Join(d.nodes.check(), d.env.resolve(d.fleet, d.StoreChange)); err != nil {

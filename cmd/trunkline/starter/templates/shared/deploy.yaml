@@ -17,5 +17,6 @@ processes: auto
 # With several regions, delegate a DNS zone to the hosts, so that each player connects to the nearest one.
 # zone: play.example.com
 
-# The first host takes daily backups, and keeps them for this many days.
+# Two hosts take daily backups, and keep them for this many days. They can also upload them to an S3 bucket.
 # backups: 7
+# backup-bucket: https://my-backups.s3.eu-west-1.amazonaws.com
