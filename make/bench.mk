@@ -66,4 +66,8 @@ bench-scan: build test/postgres/node_modules/.package-lock.json ## measure the s
 	@$(WITH_BINARY) go test -tags e2e ./test/postgres -run '^$$' -bench 'Scan/$(SCAN)' -benchtime 1x -timeout 30m
 
 bench-migration: build ## measure the slowest move during the tutorial's migration, with and without oldestClient
-	@$(WITH_BINARY) go test -tags e2e ./test/packages -count=1 -v -run TestTutorialMigration -measure-migration
+	@$(WITH_BINARY) go test -tags e2e ./test/packages -v -run '^$$' -bench TutorialMigration -benchtime 1x
+
+bench-processes: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare the calls per second of one backend process and of two
+	@command -v $(DURABLE_NODE) >/dev/null || $(MAKE) $(RUNTIMES)
+	$(DURABLE_NODE) $(JS)/bench/processes.js

@@ -73,16 +73,16 @@ func freshClone(t *testing.T) []string {
 var codeBlock = regexp.MustCompile("(?s)```\\w*\n(.*?)```")
 
 // installPage returns the first code block of install.md that contains text.
-func installPage(t *testing.T, text string) string { return blockOf(t, "operations/install.md", text) }
+func installPage(t testing.TB, text string) string { return blockOf(t, "operations/install.md", text) }
 
-func readPage(t *testing.T, page string) string {
+func readPage(t testing.TB, page string) string {
 	text, err := os.ReadFile("../../docs/" + page)
 	harness.Check(t, err)
 	return string(text)
 }
 
 // blockOf returns the first code block of a page in docs that contains text.
-func blockOf(t *testing.T, page, text string) string {
+func blockOf(t testing.TB, page, text string) string {
 	for _, block := range codeBlock.FindAllStringSubmatch(readPage(t, page), -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
@@ -94,7 +94,7 @@ func blockOf(t *testing.T, page, text string) string {
 
 // project is a user's folder outside the clone.
 type project struct {
-	t   *testing.T
+	t   testing.TB
 	dir string
 	env []string
 }

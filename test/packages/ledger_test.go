@@ -19,7 +19,7 @@ import (
 
 // ledger controls the bots in testdata/ledger. Some play the starter's matches, and the others append unique IDs to ledger rooms.
 type ledger struct {
-	t         *testing.T
+	t         testing.TB
 	bots      *harness.Process
 	responses eventlog.Log[string]
 }

@@ -4,7 +4,6 @@ package packages
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,9 +13,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-var measureMigration = flag.Bool("measure-migration", false,
-	"run the tutorial's migration with the rollout's default watch period, and also without oldestClient")
 
 // migrationReport is the output of testdata/migration-bots.mjs.
 type migrationReport struct {
@@ -28,26 +24,33 @@ type migrationReport struct {
 }
 
 func TestTutorialMigrationRefusesNoMove(t *testing.T) {
+	game, first := prepareMigration(t)
+	game.run("npx tsc && npm test")
+	report := rollOutDuringMatches(game, first, buildBackend(game, "second"), "--watch 1s")
+	if report.Refused > 0 || report.Migrated == 0 {
+		t.Errorf("got %+v, want migrated matches and no refused move", report)
+	}
+}
+
+func BenchmarkTutorialMigration(b *testing.B) {
+	game, first := prepareMigration(b)
+	b.Logf("with oldestClient: %+v", rollOutDuringMatches(game, first, buildBackend(game, "second"), ""))
+	applyHunk(game, "server/game.ts", "-export const OLDEST_CLIENT = Math.max(VERSION - 1, 1);\n+export const OLDEST_CLIENT = VERSION;\n")
+	b.Logf("without oldestClient: %+v", rollOutDuringMatches(game, first, buildBackend(game, "strict"), ""))
+}
+
+// prepareMigration builds a new project's backend, and then makes the tutorial's change.
+func prepareMigration(t testing.TB) (game project, first string) {
 	testenv.NeedTools(t, "node", "npm")
-	game := project{t, t.TempDir(), os.Environ()}
+	game = project{t, t.TempDir(), os.Environ()}
 	game.run(fmt.Sprintf("%q new . && npm install --prefer-offline --no-audit --no-fund", harness.Binary(t)))
 	bots, err := os.ReadFile("testdata/migration-bots.mjs")
 	harness.Check(t, err)
 	game.write("bots.mjs", string(bots))
 
-	first := buildBackend(game, "first")
+	first = buildBackend(game, "first")
 	renameField(game)
-	game.run("npx tsc && npm test")
-	report := rollOutDuringMatches(game, first, buildBackend(game, "second"))
-	t.Logf("with oldestClient: %+v", report)
-	if report.Refused > 0 || report.Migrated == 0 {
-		t.Errorf("got %+v, want migrated matches and no refused move", report)
-	}
-
-	if *measureMigration {
-		applyHunk(game, "server/game.ts", "-export const OLDEST_CLIENT = Math.max(VERSION - 1, 1);\n+export const OLDEST_CLIENT = VERSION;\n")
-		t.Logf("without oldestClient: %+v", rollOutDuringMatches(game, first, buildBackend(game, "strict")))
-	}
+	return game, first
 }
 
 func buildBackend(game project, name string) (program string) {
@@ -56,7 +59,7 @@ func buildBackend(game project, name string) (program string) {
 }
 
 // rollOutDuringMatches replaces one backend with another while bots play, and then publishes the new client, as a deploy does.
-func rollOutDuringMatches(game project, before, after string) (report migrationReport) {
+func rollOutDuringMatches(game project, before, after, flags string) (report migrationReport) {
 	t := game.t
 	node, app := harness.NewDev(t).Start(), harness.NewApp("game")
 	defer node.Stop()
@@ -75,14 +78,10 @@ func rollOutDuringMatches(game project, before, after string) (report migrationR
 	bots := game.start("bots", environment+"node --experimental-websocket bots.mjs "+published)
 	awaitPrinted(t, bots, `(all matches are running)`)
 
-	watch := "--watch 1s "
-	if *measureMigration {
-		watch = ""
-	}
 	rollout("--prepare new")
 	defer startBackend("new", after, 2).Stop()
 	start := time.Now()
-	rollout(watch + "new")
+	rollout(flags + " new")
 	t.Logf("the rollout took %v", time.Since(start).Round(100*time.Millisecond))
 	harness.Check(t, os.WriteFile(published, nil, 0o600))
 	old.Stop()

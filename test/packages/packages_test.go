@@ -32,7 +32,7 @@ func TestServiceOfThePackageStarts(t *testing.T) {
 }
 
 // distFolder returns the folder that `make release` has filled.
-func distFolder(t *testing.T) string {
+func distFolder(t testing.TB) string {
 	dist := os.Getenv("TRUNKLINE_DIST")
 	if dist == "" {
 		testenv.SkipOrFail(t, "TRUNKLINE_DIST is not set; run `make packages`")
@@ -41,7 +41,7 @@ func distFolder(t *testing.T) string {
 }
 
 // debianPackage returns the path of the release's package for this machine.
-func debianPackage(t *testing.T) string {
+func debianPackage(t testing.TB) string {
 	dist := distFolder(t)
 	testenv.NeedTools(t, "dpkg")
 	arch, err := exec.CommandContext(t.Context(), "dpkg", "--print-architecture").Output()

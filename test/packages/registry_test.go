@@ -20,7 +20,7 @@ import (
 type registry struct{ url string }
 
 // startRegistry returns a registry that has none of Trunkline's packages.
-func startRegistry(t *testing.T) registry {
+func startRegistry(t testing.TB) registry {
 	testenv.NeedTools(t, "node", "npm")
 	if _, err := os.Stat("node_modules/verdaccio"); err != nil {
 		testenv.SkipOrFail(t, "Verdaccio is not installed; run `make packages`")
@@ -86,7 +86,7 @@ func (p project) start(name, command string) *harness.Process {
 }
 
 // awaitPrinted waits until a process has printed the pattern, and returns the pattern's group.
-func awaitPrinted(t *testing.T, p *harness.Process, pattern string) string {
+func awaitPrinted(t testing.TB, p *harness.Process, pattern string) string {
 	t.Helper()
 	var found []string
 	expression := regexp.MustCompile(pattern)

@@ -21,7 +21,7 @@ const (
 	backupPage = "operations/backup.md"
 	// retryBackup does what the hourly timer does, and waits for the success.
 	retryBackup = `systemctl start game-backup-retry
-		timeout 120 sh -c 'while [ -e /var/lib/game-backup.unfinished ] || [ "$(systemctl is-active game-backup)" != inactive ]; do sleep 0.2; done'`
+		timeout 120 sh -c 'while [ -e /var/lib/game-backup.unfinished ] || [ "$(systemctl is-active game-backup)" != inactive ]; do sleep 0.2; done' # polls`
 	// The hourly timer would interfere with a test's failed backups.
 	pauseRetries = "systemctl stop game-backup-retry.timer; "
 )
@@ -123,13 +123,13 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 
 	// The cluster survives, and the new first host gets the backup from the other one.
 	goOnWithout("fra", "syd", "iad")
-	iad.run(`timeout 120 sh -c 'until trunkline backends --json >/root/backends && ! grep -q "nodeId.: *.fra-1" /root/backends; do sleep 1; done'`)
+	iad.run(`timeout 120 sh -c 'until trunkline backends --json >/root/backends && ! grep -q "nodeId.: *.fra-1" /root/backends; do sleep 1; done'`) // polls
 	game.expect("deploy", false, "npm run restore", "Nothing was changed")
 	restore("on "+w.address("iad"), "syd")
 
 	// The last host has no quorum.
 	goOnWithout("syd", "iad")
-	iad.run("timeout 120 sh -c 'while trunkline health; do sleep 1; done'")
+	iad.run("timeout 120 sh -c 'while trunkline health; do sleep 1; done'") // polls
 	restore("on "+w.address("iad"), "iad")
 
 	w.replace("iad")
@@ -189,7 +189,7 @@ type trader struct {
 func (g *deployedGame) trader(args ...string) trader {
 	cmd := g.world.developer.Command("node", append([]string{"--experimental-websocket", "trader.mjs", gameURL}, args...)...)
 	cmd.Dir, cmd.Env = g.dir, append(slices.Clone(g.env), "NODE_EXTRA_CA_CERTS=root.pem")
-	return trader{cmd, g.t}
+	return trader{cmd, g.world.t}
 }
 
 func (r trader) must() {
@@ -302,7 +302,7 @@ type tradingRooms struct {
 	alarms, posts, deletedWithPosts int
 }
 
-func summarize(t *testing.T, list string) (sum tradingRooms) {
+func summarize(t testing.TB, list string) (sum tradingRooms) {
 	var store struct {
 		Rooms []struct {
 			Kind, Status, Content string

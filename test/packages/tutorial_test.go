@@ -93,7 +93,7 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 }
 
 // group returns the group of the pattern's first match.
-func group(t *testing.T, pattern, text string) string {
+func group(t testing.TB, pattern, text string) string {
 	t.Helper()
 	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
 	if found == nil {

@@ -54,7 +54,7 @@ func TestRollbackSkipsHostsThatAreDownUnlessAllAre(t *testing.T) {
 
 func TestForcedCommandsAdviceIsShown(t *testing.T) {
 	const advice = `Please login as the user "admin"`
-	for _, end := range []string{"exit 142", "head -n 1 >/dev/null; sleep 0.1"} {
+	for _, end := range []string{"exit 142", "head -n 1 >/dev/null; sleep 0.1"} { // the session ends before or after the request
 		s, err := openShell(t.Context(), exec.Command("sh", "-c", `echo "$0"; `+end, advice))
 		if err != nil {
 			t.Skip(err)

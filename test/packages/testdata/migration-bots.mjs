@@ -18,7 +18,7 @@ const isPublished = () => existsSync(process.argv[2]);
 const report = { moves: 0, refused: 0, migrated: 0, slowestMoveMs: 0, slowestProbeMs: 0 };
 
 async function until(condition) {
-  while (!condition()) await sleep(5);
+  while (!condition()) await sleep(5); // polls
 }
 
 class Bot {
@@ -61,6 +61,7 @@ class Bot {
   }
 
   async think() {
+    // The pace of a player who thinks, and of the probes.
     for (const end = performance.now() + THINK_MS; performance.now() < end && !isPublished(); await sleep(PROBE_MS)) {
       if (this.match.status === "outdated") return; // the move measures that pause
       const start = performance.now();
