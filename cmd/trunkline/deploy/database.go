@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"net/url"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,14 +21,41 @@ const (
 	storePrefix = "game"
 	// storeDirectory has the rooms of a host that an older project's setup.sh has prepared.
 	storeDirectory = "/var/lib/game"
+
+	defaultPoolSize = 10
+	// spareConnections are for backups, Patroni and operators.
+	spareConnections, minConnections = 50, 300
+
+	databaseManual = "https://github.com/trunkline-edge/trunkline/blob/main/docs/operations/database.md"
 )
 
 // database is a PostgreSQL database for the game's store.
 type database struct {
-	url         *url.URL
-	certificate string // of its CA, unless the hosts have that
-	server      *host  // nil unless the deploy runs it
+	url         *url.URL // its Host is a list with commas if there are several servers
+	certificate string   // of its CA, unless the hosts have that
+	servers     []*host  // empty unless the deploy runs it
 }
+
+// databaseState is what a host reports about the deploy's own database.
+type databaseState struct {
+	version      string // PostgreSQL's major version; empty if the host has no data
+	id           string // the system identifier, which all copies share
+	isCopy       bool   // its data belongs to Patroni
+	runsPatroni  bool
+	isEtcdMember bool
+	wasWarned    bool // a deploy has said that it is a single point of failure
+}
+
+func parseDatabaseState(facts map[string]string) databaseState {
+	word := func(name string) string { return strings.TrimSpace(facts[name]) }
+	version, id, _ := strings.Cut(word("database-data"), " ")
+	return databaseState{
+		version: cmp.Or(word("database-version"), version), id: id, isCopy: version != "" && word("database-version") == "",
+		runsPatroni: word("patroni") == "enabled", isEtcdMember: word("etcd") != "", wasWarned: word("database-warned") != "",
+	}
+}
+
+func (h *host) hasData() bool { return h.database.version != "" }
 
 // locationParameters are the parameters of a URL that can select another server, database or schema.
 var locationParameters = []string{"host", "hostaddr", "port", "dbname", "search_path", "options"}
@@ -34,16 +63,54 @@ var locationParameters = []string{"host", "hostaddr", "port", "dbname", "search_
 var errDatabaseURL = errors.New("invalid DATABASE_URL: use postgres://USER:PASSWORD@HOST:PORT/DATABASE, " +
 	"and percent-encode any of @ / ? # % in the password")
 
+// databaseURLPattern splits a URL around its list of servers, which net/url cannot parse.
+var databaseURLPattern = regexp.MustCompile(`^(?i)(postgres(?:ql)?://(?:[^/?#]*@)?)([^/?#]*)(.*)$`)
+
 func parseDatabaseURL(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
-	// An @ after the host belongs to an unescaped password, whose parts must not appear in messages.
-	if err != nil || u.Scheme != "postgres" && u.Scheme != "postgresql" || u.Hostname() == "" || strings.Contains(u.Path+u.Fragment, "@") {
+	parts := databaseURLPattern.FindStringSubmatch(text)
+	if parts == nil {
 		return nil, errDatabaseURL
+	}
+	var u *url.URL
+	var servers []string
+	for server := range strings.SplitSeq(parts[2], ",") {
+		var err error
+		// An @ after the host belongs to an unescaped password, whose parts must not appear in messages.
+		if u, err = url.Parse(parts[1] + server + parts[3]); err != nil || u.Hostname() == "" || strings.Contains(u.Path+u.Fragment, "@") {
+			return nil, errDatabaseURL
+		}
+		servers = append(servers, u.Host)
 	}
 	if _, err := url.ParseQuery(u.RawQuery); err != nil || u.User == nil && strings.Contains(u.RawQuery, "@") {
 		return nil, errDatabaseURL
 	}
+	u.Host = strings.Join(servers, ",")
 	return u, nil
+}
+
+// endpoint is one of the servers in a database's URL.
+type endpoint struct{ name, port string }
+
+func (e endpoint) String() string { return net.JoinHostPort(e.name, e.port) }
+
+func endpointsOf(u *url.URL) (endpoints []endpoint) {
+	for server := range strings.SplitSeq(u.Host, ",") {
+		one := url.URL{Host: server}
+		endpoints = append(endpoints, endpoint{one.Hostname(), cmp.Or(one.Port(), "5432")})
+	}
+	return endpoints
+}
+
+func (h *host) databaseEndpoint() endpoint {
+	return endpoint{h.address.String(), strconv.Itoa(databasePort)}
+}
+
+func joinEndpoints(endpoints []endpoint) string {
+	var list []string
+	for _, e := range endpoints {
+		list = append(list, e.String())
+	}
+	return strings.Join(list, ",")
 }
 
 // userDatabase returns the database at the user's URL. The hosts get a copy of the file in its sslrootcert.
@@ -66,33 +133,62 @@ func userDatabase(text, project string) (*database, error) {
 	return d, nil
 }
 
-// ownDatabase returns the database that the deploy runs on a host. It has no password or certificate until it is set up.
-func ownDatabase(server *host) *database {
-	address := netip.AddrPortFrom(server.address, databasePort).String()
-	return &database{url: &url.URL{Scheme: "postgres", Host: address, Path: "/game", RawQuery: "sslmode=verify-full"}, server: server}
+// ownDatabase returns the database that the deploy runs on some hosts. It has no password or certificate until it is set up.
+func ownDatabase(servers ...*host) *database {
+	var endpoints []endpoint
+	for _, h := range servers {
+		endpoints = append(endpoints, h.databaseEndpoint())
+	}
+	u := &url.URL{Scheme: "postgres", Host: joinEndpoints(endpoints), Path: "/game", RawQuery: "sslmode=verify-full"}
+	if len(servers) > 1 {
+		u.RawQuery += "&target_session_attrs=read-write"
+	}
+	return &database{url: u, servers: servers}
 }
 
-// setUp installs and starts the deploy's own database, and admits exactly the fleet's hosts.
-func (d *database) setUp(f *fleet) error {
-	listen := "localhost"
-	var clients []string
-	for _, h := range f.where(func(h *host) bool { return h != d.server }).hosts {
-		listen, clients = "*", append(clients, netip.PrefixFrom(h.address, h.address.BitLen()).String())
-	}
+// connectionLimit covers the pools of two releases, as during a rollout. It is rounded up, because each increase restarts PostgreSQL.
+func connectionLimit(backends, poolSize int) int {
+	needed := 2*backends*poolSize + spareConnections
+	return max(minConnections, (needed+99)/100*100)
+}
 
-	f.say("%s: setting up PostgreSQL", d.server)
-	out, err := d.server.run(append([]string{"set_up_database", strconv.Itoa(databasePort), d.server.address.String(), listen}, clients...)...)
-	if err != nil {
-		return d.server.wrap(err)
+// cidrs returns a prefix for each host's address.
+func (f *fleet) cidrs() (prefixes []string) {
+	for _, h := range f.hosts {
+		prefixes = append(prefixes, netip.PrefixFrom(h.address, h.address.BitLen()).String())
 	}
+	return prefixes
+}
+
+// setUpSingleServer installs and starts PostgreSQL on one host, and admits exactly the fleet's hosts.
+func setUpSingleServer(f *fleet, server *host, connections int) error {
+	listen, clients := "localhost", f.where(func(h *host) bool { return h != server }).cidrs()
+	if len(clients) > 0 {
+		listen = "*"
+	}
+	f.say("%s: setting up PostgreSQL", server)
+	words := []string{"set_up_database", strconv.Itoa(databasePort), server.address.String(), listen, strconv.Itoa(connections)}
+	return server.call(append(words, clients...)...)
+}
+
+func (d *database) readCredentials() error {
+	out, err := d.servers[0].run("database_credentials")
 	password, certificate, _ := strings.Cut(out, "\n")
 	d.url.User, d.certificate = url.UserPassword("game", password), certificate+"\n"
-	return f.each(d.checkReachable)
+	return d.servers[0].wrap(err)
 }
 
+// checkReachable needs only one of the servers, because the others may be down.
 func (d *database) checkReachable(h *host) error {
-	u := d.urlFor(h)
-	return h.canReach(u.Hostname(), cmp.Or(u.Port(), "5432"), "open")
+	var errs []error
+	for _, e := range endpointsOf(d.urlFor(h)) {
+		err := h.canReach(e.name, e.port, "open")
+		if err == nil {
+			return nil
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
 // certificatePath depends on the content, so that backends with an earlier URL keep their file.
@@ -100,11 +196,13 @@ func (d *database) certificatePath() string {
 	return fmt.Sprintf("/etc/game/database-%.6x.crt", sha256.Sum256([]byte(d.certificate)))
 }
 
-// urlFor returns the URL for a host's backends. The database's own host uses loopback, because a NAT may not loop back to it.
+// urlFor returns the URL for a host's backends. A server reaches itself on loopback, because a NAT may not loop back to it.
 func (d *database) urlFor(h *host) *url.URL {
 	u := *d.url
-	if h == d.server {
-		u.Host = net.JoinHostPort("127.0.0.1", u.Port())
+	if i := slices.Index(d.servers, h); i >= 0 {
+		endpoints := endpointsOf(d.url)
+		endpoints[i].name = "127.0.0.1"
+		u.Host = joinEndpoints(endpoints)
 	}
 	if d.certificate != "" {
 		query := u.Query()
@@ -140,17 +238,51 @@ func recordedStore(h *host) (l storeLocation, found bool, err error) {
 	return l, true, nil
 }
 
-// String is equal for equal locations, and has no credentials.
+// endpoints returns the servers as other hosts would name them.
+func (l storeLocation) endpoints() []endpoint {
+	if l.url == nil {
+		return nil
+	}
+	endpoints := endpointsOf(l.url)
+	for i, e := range endpoints {
+		endpoints[i].name = strings.ToLower(e.name)
+		if isLoopback(e.name) {
+			endpoints[i].name = l.host.address.String()
+		}
+	}
+	return endpoints
+}
+
+// isSameAs reports whether two locations name one database. Their lists of servers need only overlap, so that a server can be replaced.
+func (l storeLocation) isSameAs(other storeLocation) bool {
+	for _, e := range l.endpoints() {
+		if slices.Contains(other.endpoints(), e) {
+			return l.describeAt(e) == other.describeAt(e)
+		}
+	}
+	return false
+}
+
+// isOwn reports whether the location is a database that a deploy has set up.
+func (l storeLocation) isOwn() bool {
+	return l.url != nil && l.url.Path == "/game" && l.endpoints()[0].port == strconv.Itoa(databasePort)
+}
+
+func (l storeLocation) isOn(h *host) bool {
+	return l.isOwn() && h.hasData() && slices.Contains(l.endpoints(), h.databaseEndpoint())
+}
+
+// String has no credentials.
 func (l storeLocation) String() string {
 	if l.url == nil {
 		return fmt.Sprintf("the directory %s on %s", storeDirectory, l.host.address)
 	}
-	name := strings.ToLower(l.url.Hostname())
-	if isLoopback(name) {
-		name = l.host.address.String()
-	}
+	return l.describeAt(l.endpoints()...)
+}
+
+func (l storeLocation) describeAt(endpoints ...endpoint) string {
 	database := cmp.Or(strings.TrimPrefix(l.url.Path, "/"), l.url.User.Username())
-	text := fmt.Sprintf("the database %q at %s", database, net.JoinHostPort(name, cmp.Or(l.url.Port(), "5432")))
+	text := fmt.Sprintf("the database %q at %s", database, joinEndpoints(endpoints))
 	for _, key := range locationParameters {
 		if value := l.url.Query().Get(key); value != "" {
 			text += fmt.Sprintf(" with %s=%q", key, value)
@@ -159,8 +291,8 @@ func (l storeLocation) String() string {
 	return text
 }
 
-// forCopy returns the location for the command line of 'trunkline store copy', and a line for its password file.
-func (l storeLocation) forCopy() (address, prefix, passwordLine string) {
+// forCopy returns the location for the command line of 'trunkline store copy', and the lines for its password file.
+func (l storeLocation) forCopy() (address, prefix, passwordLines string) {
 	if l.url == nil {
 		return storeDirectory, "", ""
 	}
@@ -170,9 +302,12 @@ func (l storeLocation) forCopy() (address, prefix, passwordLine string) {
 	query.Del("password")
 	u.User, u.RawQuery = url.User(u.User.Username()), strings.ReplaceAll(query.Encode(), "+", "%20")
 
-	fields := []string{u.Hostname(), cmp.Or(u.Port(), "5432"), "*", cmp.Or(u.User.Username(), "*"), password}
-	for i, field := range fields {
-		fields[i] = strings.NewReplacer(`\`, `\\`, ":", `\:`).Replace(field)
+	for _, e := range endpointsOf(&u) {
+		fields := []string{e.name, e.port, "*", cmp.Or(u.User.Username(), "*"), password}
+		for i, field := range fields {
+			fields[i] = strings.NewReplacer(`\`, `\\`, ":", `\:`).Replace(field)
+		}
+		passwordLines += strings.Join(fields, ":") + "\n"
 	}
-	return u.String(), storePrefix, strings.Join(fields, ":") + "\n"
+	return u.String(), storePrefix, passwordLines
 }

@@ -3,12 +3,12 @@ package deploy
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -36,6 +36,7 @@ type environment struct {
 	path      string        // of deploy.env
 	variables variables     // the user's, and from resolve on the app's secret
 	database  *database     // nil until resolve, unless the user has one
+	copies    *copies       // nil unless the file names any
 	base      envFile       // the variables that the user's are added to; empty for those of the hosts
 	former    storeLocation // with a nil host unless the store's location changes
 }
@@ -54,7 +55,7 @@ func readEnvironment(cfg Config) (*environment, error) {
 	return e, err
 }
 
-func (e *environment) usesOwnDatabase() bool { return e.database.server != nil }
+func (e *environment) usesOwnDatabase() bool { return len(e.database.servers) > 0 }
 
 // resolve chooses the database and the secret, and checks them against what the hosts have.
 func (e *environment) resolve(f *fleet, change StoreChange) error {
@@ -65,13 +66,14 @@ func (e *environment) resolve(f *fleet, change StoreChange) error {
 }
 
 func (e *environment) chooseStore(f *fleet, change StoreChange) error {
-	if e.database == nil {
-		e.database = ownDatabase(f.hosts[0])
-	} else if len(f.hosts) > 1 && isLoopback(e.database.url.Hostname()) {
-		return errors.New("DATABASE_URL names localhost, but all hosts must share one database; correct it, or unset it")
+	if err := e.chooseDatabase(f); err != nil {
+		return err
 	}
 	if err := e.checkStore(f, change); err != nil {
 		return err
+	}
+	if e.copies != nil {
+		return e.copies.check()
 	}
 	if !e.usesOwnDatabase() {
 		if err := f.each(e.database.checkReachable); err != nil {
@@ -81,32 +83,78 @@ func (e *environment) chooseStore(f *fleet, change StoreChange) error {
 	return nil
 }
 
+func (e *environment) chooseDatabase(f *fleet) (err error) {
+	if e.database != nil {
+		if len(f.file.copies) > 0 {
+			return fmt.Errorf("DATABASE_URL is set, and %s has 'database', which is for the deploy's own database; remove one of them", f.file.path)
+		}
+		return nil
+	}
+	if e.copies, err = planCopies(f); err != nil {
+		return err
+	}
+	if e.copies != nil {
+		e.database = ownDatabase(e.copies.holders.hosts...)
+	} else {
+		e.database = ownDatabase(f.hosts[0])
+	}
+	return nil
+}
+
+// hasRoomsOf reports whether the chosen database is the one that a host has recorded. An address does not prove that of the deploy's own
+// database, because a blank machine may have taken it over.
+func (e *environment) hasRoomsOf(recorded storeLocation) bool {
+	return recorded.isSameAs(storeLocation{recorded.host, e.database.url}) &&
+		(!e.usesOwnDatabase() || slices.ContainsFunc(e.database.servers, recorded.isOn))
+}
+
 func (e *environment) checkStore(f *fleet, change StoreChange) error {
-	wanted := storeLocation{f.hosts[0], e.database.url}
 	for _, h := range f.hosts {
 		recorded, found, err := recordedStore(h)
 		if err != nil {
 			return err
 		}
-		if found && recorded.String() != wanted.String() && (e.former.host == nil || h.serial > e.former.host.serial) {
+		if found && !e.hasRoomsOf(recorded) && (e.former.host == nil || h.serial > e.former.host.serial) {
 			e.former = recorded
 		}
 	}
 
-	if e.former.host != nil && change == KeepStore {
-		return fmt.Errorf(`the saved rooms are in %s, but this deploy would use %s.
+	wanted := storeLocation{f.hosts[0], e.database.url}
+	// A move from a blank machine to itself would find no rooms, and succeed.
+	if e.former.host != nil && (change == KeepStore || change == MoveStore && e.former.isSameAs(wanted)) {
+		return e.storeChangeError(f, wanted)
+	}
+	f.say("The store is %s", wanted)
+	if e.isSinglePointOfFailure(f) && !f.hosts[0].database.wasWarned {
+		f.say("  Its host is a single point of failure. To add a standby, see %s#high-availability", databaseManual)
+	}
+	return nil
+}
+
+// isSinglePointOfFailure reports whether the game would survive the loss of the first host, if it were not for the database.
+func (e *environment) isSinglePointOfFailure(f *fleet) bool {
+	return e.usesOwnDatabase() && e.copies == nil && len(f.hosts) > 1
+}
+
+func (e *environment) storeChangeError(f *fleet, wanted storeLocation) error {
+	holder := f.first(e.former.isOn)
+	switch {
+	case e.former.isOwn() && holder == nil:
+		return fmt.Errorf(`no listed host has the saved rooms. If their host is lost, bring the game back from its newest backup:
+  npm run restore
+The rooms were in %s. If that still exists, list its host in %s again.
+If %s already has them, run:
+  npm run deploy -- --switch-store`, e.former, f.file.path, wanted)
+	case holder != nil && e.copies != nil:
+		return fmt.Errorf("the saved rooms are on %s; add it to 'database' in %s", holder, f.file.path)
+	}
+	return fmt.Errorf(`the saved rooms are in %s, but this deploy would use %s.
 The store is at DATABASE_URL, or else on the first host. If you did not mean to change it, set DATABASE_URL in %s
 as before, or restore the order of the hosts.
 To move the rooms, which pauses the game, run:
   npm run deploy -- --move-store
 If the new location already has them, run:
   npm run deploy -- --switch-store`, e.former, wanted, e.path)
-	}
-	f.say("The store is %s", wanted)
-	if e.usesOwnDatabase() && len(f.hosts) > 1 {
-		f.say("  It is a single point of failure: https://github.com/trunkline-edge/trunkline/blob/main/docs/operations/database.md#high-availability")
-	}
-	return nil
 }
 
 func (e *environment) findSecret(f *fleet) error {
@@ -147,10 +195,7 @@ func (e *environment) provide(f *fleet, change StoreChange) (map[*host]envFile, 
 		return nil, err
 	}
 
-	shared := e.base
-	if shared == "" && f.reference != nil {
-		shared = f.reference.env
-	}
+	shared := e.inherited(f)
 	wanted := map[*host]envFile{}
 	for _, h := range f.hosts {
 		wanted[h] = shared.with(e.variables).with(e.variablesOf(h, f.file))
@@ -175,6 +220,14 @@ func (e *environment) provide(f *fleet, change StoreChange) (map[*host]envFile, 
 		err = f.hosts[0].call("create_app", appID, e.variables["APP_SECRET"])
 	}
 	return wanted, err
+}
+
+// inherited returns the variables that the user's are added to.
+func (e *environment) inherited(f *fleet) envFile {
+	if e.base == "" && f.reference != nil {
+		return f.reference.env
+	}
+	return e.base
 }
 
 func (e *environment) variablesOf(h *host, f *file) variables {
@@ -212,7 +265,7 @@ func tunnelAddress(h *host, f *file) string {
 func (e *environment) provideStore(f *fleet, change StoreChange) error {
 	if e.usesOwnDatabase() {
 		drainUnlisted(f)
-		if err := e.database.setUp(f); err != nil {
+		if err := e.setUpDatabase(f); err != nil {
 			return err
 		}
 	}
@@ -228,6 +281,28 @@ func (e *environment) provideStore(f *fleet, change StoreChange) error {
 		return e.moveStore(f)
 	}
 	return nil
+}
+
+func (e *environment) setUpDatabase(f *fleet) (err error) {
+	poolSize, _ := strconv.Atoi(e.inherited(f).with(e.variables).get("DATABASE_POOL"))
+	connections := connectionLimit(len(f.hosts), max(poolSize, defaultPoolSize))
+	if e.copies != nil {
+		err = e.copies.setUp(connections)
+	} else {
+		err = setUpSingleServer(f, f.hosts[0], connections)
+	}
+	if err != nil {
+		return err
+	}
+	if e.isSinglePointOfFailure(f) {
+		if err := f.hosts[0].call("touch", "/etc/game/database/warned"); err != nil {
+			return err
+		}
+	}
+	if err := e.database.readCredentials(); err != nil {
+		return err
+	}
+	return f.each(e.database.checkReachable)
 }
 
 // drainUnlisted moves the rooms off the backends that are about to lose the database. If that fails, the rooms leave when their commits do.

@@ -23,6 +23,11 @@ func TestStoreChangesOnlyOnRequest(t *testing.T) {
 	second := hostAt("192.0.2.2", "DATABASE_URL=postgres://game:hunter2@192.0.2.1:7432/game", live)
 	hosted := hostAt("192.0.2.1", "DATABASE_URL=postgres://ann:hunter2@db.example.com/rooms", live)
 	fresh := hostAt("192.0.2.3", "")
+	own.database.version = "15"
+	listed := hostAt("192.0.2.1", "DATABASE_URL=postgres://ann:hunter2@a,b:6432/rooms?target_session_attrs=read-write", live)
+	proxied := func(address string) *host {
+		return hostAt(address, "DATABASE_URL=postgres://ann:hunter2@localhost:5000/rooms", live)
+	}
 	for name, c := range map[string]struct {
 		hosts   []*host
 		url     string
@@ -31,7 +36,13 @@ func TestStoreChangesOnlyOnRequest(t *testing.T) {
 		"growth":                    {hosts: []*host{own, second, fresh}},
 		"reordered":                 {hosts: []*host{second, own}, changes: true},
 		"new first host":            {hosts: []*host{fresh, own}, changes: true},
-		"database's host unlisted":  {hosts: []*host{second}, changes: true},
+		"servers reordered":         {hosts: []*host{listed}, url: "postgres://b:6432,a:5432/rooms"},
+		"server replaced":           {hosts: []*host{listed}, url: "postgres://[2001:db8::1]:5432,b:6432/rooms"},
+		"standby added":             {hosts: []*host{hosted}, url: "postgres://standby,db.example.com/rooms"},
+		"other servers":             {hosts: []*host{listed}, url: "postgres://b,c/rooms", changes: true},
+		"their other database":      {hosts: []*host{listed}, url: "postgres://a,b:6432/other", changes: true},
+		"proxy on each host":        {hosts: []*host{proxied("192.0.2.1"), proxied("192.0.2.2"), fresh}, url: "postgres://127.0.0.1:5000/rooms"},
+		"another proxy":             {hosts: []*host{proxied("192.0.2.1"), proxied("192.0.2.2")}, url: "postgres://localhost:5001/rooms", changes: true},
 		"URL added":                 {hosts: []*host{own}, url: "postgres://db.example.com/rooms", changes: true},
 		"URL forgotten":             {hosts: []*host{hosted}, changes: true},
 		"another database":          {hosts: []*host{hosted}, url: "postgres://db.example.com/other", changes: true},
@@ -51,10 +62,64 @@ func TestStoreChangesOnlyOnRequest(t *testing.T) {
 	}
 }
 
+func TestLostDatabaseLeadsToRestore(t *testing.T) {
+	survivor := hostAt("192.0.2.2", "DATABASE_URL=postgres://game:hunter2@192.0.2.1:7432/game", release{name: "20270101-000000"})
+	blank := hostAt("192.0.2.1", "")
+	for name, c := range map[string]struct {
+		hosts  []*host
+		change StoreChange
+	}{
+		"unlisted":                  {[]*host{survivor}, KeepStore},
+		"blank at the same address": {[]*host{blank, survivor}, KeepStore},
+		"move from a blank host":    {[]*host{blank, survivor}, MoveStore},
+	} {
+		err := new(environment).chooseStore(fleetOf(c.hosts...), c.change)
+		if err == nil || strings.Index(err.Error(), "npm run") != strings.Index(err.Error(), "npm run restore\n") {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestSinglePointOfFailureIsMentionedOnce(t *testing.T) {
+	for _, wasWarned := range []bool{false, true} {
+		f, said := fleetOf(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", "")), ""
+		f.say = func(format string, _ ...any) { said += format }
+		f.hosts[0].database.wasWarned = wasWarned
+		if err := new(environment).chooseStore(f, KeepStore); err != nil || strings.Contains(said, "single point of failure") == wasWarned {
+			t.Errorf("with an earlier warning: %v, got %q, %v", wasWarned, said, err)
+		}
+	}
+}
+
+func TestURLKeepsAllItsServers(t *testing.T) {
+	const url = "postgres://ann:a,b@one:6432,[2001:db8::1],two/game?target_session_attrs=read-write"
+	d, err := userDatabase(url, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := hostAt("192.0.2.1", "")
+	if got := d.urlFor(h).String(); got != url {
+		t.Errorf("got %s", got)
+	}
+	_, _, passwords := storeLocation{h, d.url}.forCopy()
+	if want := "one:6432:*:ann:a,b\n2001\\:db8\\:\\:1:5432:*:ann:a,b\ntwo:5432:*:ann:a,b\n"; passwords != want {
+		t.Errorf("the password file has %q", passwords)
+	}
+}
+
+func TestConnectionLimitCoversTwoReleases(t *testing.T) {
+	for _, c := range [][3]int{{1, 10, 300}, {12, 10, 300}, {13, 10, 400}, {48, 10, 1100}, {6, 50, 700}} {
+		if got := connectionLimit(c[0], c[1]); got != c[2] {
+			t.Errorf("%d backends with pools of %d get %d connections, want %d", c[0], c[1], got, c[2])
+		}
+	}
+}
+
 func TestPasswordThatIsNotEscapedIsRejectedUnseen(t *testing.T) {
 	for _, url := range []string{
 		"postgres://ann:hunter/2@db/game", "postgres://ann:12/hunter@db/game", "postgres://ann:12#hunter@db/game", "postgres://ann:12?hunter@db/game",
-		"postgres://ann:hunter%@db/game", "mysql://ann:hunter@db/game", "host=db password=hunter",
+		"postgres://ann:hunter%@db/game", "mysql://ann:hunter@db/game", "host=db password=hunter", "postgres://ann:hunter@a,/game",
+		"postgres://ann:1,hunter/2@a,b/game",
 	} {
 		if _, err := userDatabase(url, ""); err != errDatabaseURL {
 			t.Errorf("%s: got %v", url, err)

@@ -44,6 +44,7 @@ type host struct {
 	rollback string    // the target of a rollback that has not finished
 	releases []release // as of the last inspect, without those that this deploy has installed since
 
+	database    databaseState
 	backups     backupState
 	isRestoring bool
 }
@@ -190,6 +191,7 @@ func (h *host) learn(facts map[string]string) (err error) {
 
 	h.keyDigest, _, _ = strings.Cut(facts["key"], " ")
 	h.backups, h.isRestoring = parseBackupState(facts), word("restore") != ""
+	h.database = parseDatabaseState(facts)
 	h.env = envFile(facts["variables"])
 	h.rollback = word("rollback")
 	h.serial, _ = strconv.Atoi(word("serial"))

@@ -43,6 +43,11 @@ inspect() {
   fact serial cat /opt/game/serial
   fact rollback cat /opt/game/rollback
   fact releases list_releases
+  fact database-version postgres_version
+  fact database-data describe_data
+  fact database-warned ls /etc/game/database/warned
+  fact patroni systemctl is-enabled game-patroni
+  fact etcd ls -d /var/lib/game-etcd/member
   fact restore ls /opt/game/restore
   fact backups list_backups
   fact backup-days cat /etc/game/backups

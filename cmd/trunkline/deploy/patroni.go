@@ -1,0 +1,189 @@
+package deploy
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	patronictl = "patronictl -c /etc/game/failover/patroni.yaml"
+	// patroniWait allows for a failover, or for a standby to start once it has the data.
+	patroniWait = 90 * time.Second
+)
+
+// patroni runs the database on some hosts.
+type patroni struct{ *fleet }
+
+// patroniMember is an entry of 'patronictl list'.
+type patroniMember struct {
+	Host, Role, State string
+}
+
+// patroniSettings returns the configuration that all members share through etcd.
+func patroniSettings(connections int) string {
+	return strings.ReplaceAll(script("patroni-cluster.yaml"), "{connections}", strconv.Itoa(connections))
+}
+
+// converge starts Patroni on all hosts, and waits for their copies. Clients are the CIDRs of the backends.
+func (p patroni) converge(origin *host, connections int, clients []string) error {
+	if err := p.each(func(h *host) error { return p.configure(h, origin.database.version, clients) }); err != nil {
+		return err
+	}
+	if err := origin.call("share_settings", patroniSettings(connections)); err != nil {
+		return err
+	}
+	if !origin.database.isCopy {
+		p.say("%s: restarting PostgreSQL under Patroni", origin)
+		if err := origin.call("hand_over_database", strconv.Itoa(databasePort)); err != nil {
+			return err
+		}
+	}
+	if err := p.each(func(h *host) error { return h.call("start_patroni") }); err != nil {
+		return err
+	}
+
+	primary, err := p.awaitPrimary(origin)
+	if err != nil {
+		return err
+	}
+	standbys := p.where(func(h *host) bool { return h != primary })
+	if err := standbys.each(func(h *host) error { return p.awaitStandby(h, primary, connections) }); err != nil {
+		return err
+	}
+	// A standby's limit must never be below the primary's, so the primary comes last.
+	if err := primary.raiseConnectionLimit(connections); err != nil {
+		return err
+	}
+	return p.report(primary, standbys)
+}
+
+func (p patroni) configure(h *host, version string, clients []string) error {
+	rules := []string{"local all postgres peer", "local replication replicator scram-sha-256", "hostssl game game 127.0.0.1/32 scram-sha-256"}
+	for _, client := range clients {
+		rules = append(rules, "hostssl game game "+client+" scram-sha-256")
+	}
+	for _, peer := range p.cidrs() {
+		rules = append(rules, "hostssl replication replicator "+peer+" scram-sha-256", "hostssl postgres replicator "+peer+" scram-sha-256")
+	}
+	list, _ := json.Marshal(rules)
+
+	everywhere := netip.IPv4Unspecified()
+	if h.address.Is6() {
+		everywhere = netip.IPv6Unspecified()
+	}
+	config := strings.NewReplacer(
+		"{name}", h.nodeID, "{version}", version, "{pg_hba}", string(list),
+		"{api_listen}", netip.AddrPortFrom(everywhere, patroniPort).String(), "{api}", netip.AddrPortFrom(h.address, patroniPort).String(),
+		"{port}", strconv.Itoa(databasePort), "{database}", h.databaseEndpoint().String(),
+	).Replace(script("patroni.yaml"))
+	return h.call(append([]string{"configure_patroni", script("game-patroni.service"), config, h.address.String()}, clients...)...)
+}
+
+// patroniMembers returns the members by their database's address.
+func (h *host) patroniMembers() (map[string]patroniMember, error) {
+	var list []patroniMember
+	out, err := h.run("patroni_control", "list", "--format", "json")
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &list)
+	}
+	members := map[string]patroniMember{}
+	for _, m := range list {
+		// Some versions print an IPv6 address without its brackets.
+		members[strings.Trim(strings.TrimSuffix(m.Host, fmt.Sprint(":", databasePort)), "[]")] = m
+	}
+	return members, h.wrap(err)
+}
+
+func (p patroni) awaitPrimary(asked *host) (primary *host, err error) {
+	err = poll(context.Background(), patroniWait, func() error {
+		members, err := asked.patroniMembers()
+		primary = p.first(func(h *host) bool {
+			m := members[h.address.String()]
+			return m.Role == "Leader" && m.State == "running"
+		})
+		if err == nil && primary == nil {
+			err = fmt.Errorf("the database has no primary. On %s, see '%s list' and 'journalctl -u game-patroni'. "+
+				"If the last primary is lost, see %s#if-two-hosts-are-lost", asked, patronictl, databaseManual)
+		}
+		return err
+	})
+	return primary, err
+}
+
+// awaitStandby waits for as long as the first copy takes. A standby that was set up earlier only gets a warning, so that it cannot block
+// a release.
+func (p patroni) awaitStandby(h, primary *host, connections int) error {
+	if !h.hasData() {
+		p.say("%s: copying the database from %s", h, primary)
+	}
+	var err error
+	for isCopying := true; isCopying; {
+		isCopying = false
+		err = poll(context.Background(), patroniWait, func() error {
+			out, err := primary.run("streaming_standbys", strconv.Itoa(databasePort))
+			if err != nil || slices.Contains(strings.Fields(out), h.nodeID) {
+				return primary.wrap(err)
+			}
+			return h.wrap(fmt.Errorf("its copy of the database is not replicating. See 'journalctl -u game-patroni' there. "+
+				"To copy the database again, run '%s reinit game %s'", patronictl, h.nodeID))
+		})
+		if err != nil {
+			out, _ := primary.run("running_copies", strconv.Itoa(databasePort))
+			isCopying = out != "" && out != "0"
+		}
+	}
+
+	switch {
+	case err == nil:
+		return h.raiseConnectionLimit(connections)
+	case h.hasData() && !errors.Is(err, errDisconnected):
+		p.say("Warning: %v", err)
+		return nil
+	}
+	return err
+}
+
+func (h *host) raiseConnectionLimit(connections int) error {
+	return h.call("raise_connection_limit", strconv.Itoa(databasePort), strconv.Itoa(connections), h.nodeID)
+}
+
+// report waits until Patroni could fail over, and prints what that costs.
+func (p patroni) report(primary *host, standbys *fleet) error {
+	p.say("The database's primary is %s (%s)", primary, primary.region)
+	if len(standbys.hosts) == 0 {
+		return nil
+	}
+	var synchronous *host
+	err := poll(context.Background(), patroniWait/3, func() error {
+		members, err := primary.patroniMembers()
+		synchronous = standbys.first(func(h *host) bool { return members[h.address.String()].Role == "Sync Standby" })
+		if err == nil && synchronous == nil {
+			err = fmt.Errorf("the database has no synchronous standby yet, so it cannot fail over. On %s, see '%s list'", primary, patronictl)
+		}
+		return err
+	})
+	if errors.Is(err, errDisconnected) {
+		return err
+	} else if err != nil {
+		p.say("Warning: %v", err)
+	}
+
+	for _, h := range standbys.hosts {
+		out, err := primary.run("round_trip", h.address.String(), strconv.Itoa(databasePort))
+		switch {
+		case err != nil: // awaitStandby has warned
+		case h == synchronous:
+			p.say("  Its standby %s (%s) adds %s ms to each commit", h, h.region, out)
+		default:
+			p.say("  %s (%s) would add %s ms as the synchronous standby", h, h.region, out)
+		}
+	}
+	return nil
+}

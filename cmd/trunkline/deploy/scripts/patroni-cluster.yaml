@@ -1,0 +1,31 @@
+# The settings that Patroni keeps in etcd. A deploy applies them again, and keeps any others.
+
+# 20 s is Patroni's shortest lease. It must cover loop_wait + 2 * retry_timeout, and retry_timeout must cover an election in etcd.
+ttl: 20
+loop_wait: 2
+retry_timeout: 9
+primary_start_timeout: 20
+# The primary keeps running without etcd for as long as it reaches all standbys.
+failsafe_mode: true
+
+# Only the synchronous standby can be promoted. The mode is not strict, so commits continue after the last standby is lost.
+synchronous_mode: true
+# That standby has every acknowledged commit, however much other WAL it lacks.
+maximum_lag_on_failover: 1099511627776
+
+postgresql:
+  use_pg_rewind: true
+  use_slots: true
+  parameters:
+    max_connections: {connections}
+    wal_log_hints: "on"
+    # A host that returns needs the WAL since it left, but a stalled one must not fill the disk.
+    wal_keep_size: 1GB
+    max_slot_wal_keep_size: 4GB
+    # Commits wait for a lost standby until the primary notices.
+    wal_sender_timeout: 10s
+    wal_receiver_timeout: 10s
+    # This frees the connections of a dead host.
+    tcp_keepalives_idle: 30
+    tcp_keepalives_interval: 10
+    tcp_keepalives_count: 3
