@@ -18,8 +18,8 @@ deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.j
 	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
 
 long-deployments: host-release $(JS_TOOLS) $(MINIO) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
-	@$(LOGGED) $(WITH_MINIO) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 60m -tags e2e,nightly ./test/packages \
-	  -run 'TestDeployedMatch|TestDeployedGame|TestDeployStops|TestDeployAdopts|TestDeployUses'
+	@$(LOGGED) $(WITH_MINIO) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 120m -tags e2e,nightly ./test/packages \
+	  -run 'TestDeployedMatch|TestDeployedGame|TestDeployStops|TestDeployAdopts|TestDeployUses|TestDeployedDatabase'
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
 # These tests deploy nothing, and must stay out of the deployments' namespace, whose loopback interface starts down.

@@ -17,10 +17,10 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// internet has three distant regions with a machine each, players in Sydney, and a developer. It has no route outward.
+// internet has three distant regions with a machine each, a spare address in "ams", players in Sydney, and a developer. It has no route outward.
 //
-// sshd, systemd, PostgreSQL, Unbound and Chromium are real. These are stand-ins: each machine is an overlay of this one, on which Node and
-// PostgreSQL's programs are already installed; Pebble is Let's Encrypt; and nameServer is the DNS provider of example.com.
+// sshd, systemd, PostgreSQL, Unbound and Chromium are real. These are stand-ins: each machine is an overlay of this one, on which Node,
+// PostgreSQL, Patroni and etcd are already installed; Pebble is Let's Encrypt; and nameServer is the DNS provider of example.com.
 type internet struct {
 	t                  *testing.T
 	network            *faultnet.Network
@@ -34,7 +34,7 @@ type internet struct {
 
 func newInternet(t *testing.T) *internet {
 	testenv.NeedTools(t, "systemctl", "apt-get", "nsenter", "ip", "ss", "node", "ssh", "sshd", "sudo", "unbound", "dig", "pg_createcluster")
-	network := faultnet.New(t, 0, "fra:fra", "iad:iad", "syd:syd", "players:syd", "developer", "provider", "resolver", "authority")
+	network := faultnet.New(t, 0, "fra:fra", "iad:iad", "syd:syd", "ams:fra", "players:syd", "developer", "provider", "resolver", "authority")
 	w := &internet{t: t, network: network, developer: network.Host("developer"), players: network.Host("players"), servers: map[string]*server{}}
 	network.SetPaths(faultnet.World{Players: []*faultnet.Host{w.players}}.Path)
 
@@ -117,6 +117,19 @@ func (w *internet) replace(region string) {
 
 // lose cuts a region's machine off from everything.
 func (w *internet) lose(region string) { w.network.Cut(w.network.Host(region), w.network.Hosts...) }
+
+// kill is a power failure: the machine sends nothing more, and its services die without saving anything. The kernel's page cache survives.
+func (w *internet) kill(region string) {
+	w.lose(region)
+	w.servers[region].run(`units=$(systemctl list-units --plain --no-legend --state running 'game*' 'trunkline*' 'postgresql@*' | cut -d ' ' -f 1)
+		systemctl kill --signal STOP $units; systemctl kill --signal KILL $units; systemctl stop $units`)
+}
+
+// revive reconnects all machines, and starts the services that one of them would start at boot.
+func (w *internet) revive(region string) {
+	w.network.Heal()
+	w.servers[region].run("systemctl start --no-block $(ls /etc/systemd/system/multi-user.target.wants)")
+}
 
 func (w *internet) startBrowser() *harness.Browser {
 	return harness.StartBrowserOn(w.t, w.players, "--no-proxy-server", "--window-size=700,700",
@@ -218,9 +231,9 @@ func (g *deployedGame) isRejected(script string, messages ...string) string {
 
 // describe returns each machine's processes, settings and releases.
 func (w *internet) describe() (text string) {
-	for _, region := range []string{"fra", "iad", "syd"} {
+	for _, region := range []string{"fra", "iad", "syd", "ams"} {
 		if s := w.servers[region]; s != nil {
-			text += region + "\n" + s.run(`systemctl show -p Id,MainPID trunkline 'game@*' 'postgresql@*' | sort
+			text += region + "\n" + s.run(`systemctl show -p Id,MainPID trunkline 'game@*' 'postgresql@*' game-etcd game-patroni | sort
 				sha256sum /usr/bin/trunkline /etc/trunkline/trunkline.yaml /etc/game.env /opt/game/page/index.html 2>/dev/null || true
 				ls /opt/game/releases /etc/game 2>/dev/null || true`) + "\n"
 		}
