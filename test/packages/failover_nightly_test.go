@@ -43,6 +43,8 @@ func TestDeployedDatabaseFailsOver(t *testing.T) {
 		g.survive(fmt.Sprintf("round %d: partitioning the primary in %s", round+1, primary), func() {
 			w.network.Cut(w.network.Host(primary), w.network.Host(standby), w.network.Host("syd"))
 		})
+		// The former primary must not take over again after it has acted on its own etcd member's stale data.
+		g.playFor(15 * time.Second)
 		w.network.Heal()
 	}
 
@@ -78,7 +80,9 @@ func TestDeployedDatabaseGetsNewHosts(t *testing.T) {
 	g.write("deploy.env", "DATABASE_POOL=60")
 	w.publishRecords(g.succeeds("deploy", "Removing the former etcd member", "copying the database", "to each commit"))
 	for _, region := range g.holders {
-		w.servers[region].run(`test "$(runuser -u postgres -- psql -p 7432 -Atc 'SHOW max_connections')" -gt 360`)
+		if g.query(region, "SELECT current_setting('max_connections')::int > 2 * 3 * 60") != "t" {
+			t.Errorf("max_connections in %s does not cover two releases", region)
+		}
 	}
 	g.measure("replacing a host and raising max_connections")
 
@@ -130,10 +134,23 @@ func (g *replicatedGame) awaitStandby() (primary, standby string) {
 			}
 		}
 		primary, standby = regions["Leader"], regions["Sync Standby"]
-		return primary != "" && standby != ""
+		// After a partition, the list may be stale.
+		return primary != "" && standby != "" && g.query(primary, "SELECT sync_state FROM pg_stat_replication") == "sync"
 	})
 	g.measure("the wait for a standby")
 	return primary, standby
+}
+
+// query returns nothing if the region's server is down.
+func (g *replicatedGame) query(region, statement string) string {
+	out, _ := g.world.servers[region].machine.Command("runuser", "-u", "postgres", "--", "psql", "-p", "7432", "-Atc", statement).Output()
+	return strings.TrimSpace(string(out))
+}
+
+func (g *replicatedGame) playFor(duration time.Duration) {
+	for start := time.Now(); time.Since(start) < duration; {
+		g.ledger.awaitProgress()
+	}
 }
 
 func (g *replicatedGame) survive(what string, fault func()) {
@@ -157,11 +174,15 @@ func (g *replicatedGame) measure(what string) {
 func (g *replicatedGame) checkFailoverExposure() {
 	t, w := g.t, g.world
 	fra, iad := w.address("fra"), w.servers["iad"]
-	const curl = "curl --silent --fail --max-time 5 --cacert /etc/game/failover/ca.crt "
+	status := func(arguments string) string {
+		return iad.run("curl -s -m 5 -o /dev/null -w '%{http_code}' --cacert /etc/game/failover/ca.crt " + arguments + " || true")
+	}
 	const certificate = "--cert /etc/game/failover/patroni.crt --key /etc/game/failover/patroni.key "
-	for _, url := range []string{fra + ":7433/patroni", fra + ":7434/version", "127.0.0.1:7435/version"} {
-		iad.run(curl + certificate + "https://" + url)
-		iad.run("if " + curl + "https://" + url + " || " + curl + "http://" + url + "; then exit 1; fi")
+	for _, url := range []string{fra + ":7433/patroni", fra + ":7434/version", fra + ":7435/v2/keys/service/game/leader"} {
+		trusted, anonymous, plain := status(certificate+"https://"+url), status("https://"+url), status("http://"+url)
+		if trusted != "200" || anonymous == "200" || plain == "200" {
+			t.Errorf("%s responds with %s to a certificate, %s to none, and %s without TLS", url, trusted, anonymous, plain)
+		}
 	}
 	for _, port := range []string{"7432", "7433", "7434", "7435"} {
 		if w.developer.Command("timeout", "2", "bash", "-c", ": <>/dev/tcp/"+fra+"/"+port).Run() == nil {
@@ -169,7 +190,7 @@ func (g *replicatedGame) checkFailoverExposure() {
 		}
 	}
 	const encrypted = "SELECT ssl FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)"
-	if got := w.servers["fra"].run("cd /; runuser -u postgres -- psql -p 7432 -Atc '" + encrypted + "'"); got != "t" {
+	if got := g.query("fra", encrypted); got != "t" {
 		t.Errorf("%s: got %q", encrypted, got)
 	}
 

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	patroniPort, etcdPeerPort = 7433, 7434
+	// The scripts and units repeat these ports.
+	patroniPort, etcdPeerPort, etcdClientPort = 7433, 7434, 7435
 	// minVoters is the smallest etcd cluster that survives the loss of a member.
 	minVoters = 3
 )
@@ -86,14 +87,14 @@ func (f *fleet) databasePorts(h *host) (ports []port) {
 		ports = []port{{databasePort, "tcp"}, {patroniPort, "tcp"}}
 	}
 	if slices.Contains(f.voters().hosts, h) {
-		ports = append(ports, port{etcdPeerPort, "tcp"})
+		ports = append(ports, port{etcdPeerPort, "tcp"}, port{etcdClientPort, "tcp"})
 	}
 	return ports
 }
 
 // isDatabase reports whether a listener is part of the deploy's own database.
 func (h *host) isDatabase(l listener) bool {
-	return l.program == "postgres" || l.port == patroniPort && h.database.runsPatroni || l.port == etcdPeerPort && l.program == "etcd"
+	return l.program == "postgres" || l.port == patroniPort && h.database.runsPatroni || h.database.isEtcdMember && l.program == "etcd"
 }
 
 // copies sets up the deploy's own database on several hosts. Patroni alone decides which of them is the primary.
@@ -108,7 +109,7 @@ type copies struct {
 // planCopies returns nil if the database has a single server, without Patroni.
 func planCopies(f *fleet) (*copies, error) {
 	holders, existing := f.holders(), f.first(func(h *host) bool { return h.database.isCopy })
-	c := &copies{fleet: f, holders: holders, etcd: etcd{f.voters()}, patroni: patroni{holders}}
+	c := &copies{fleet: f, holders: holders, etcd: etcd{f.voters()}, patroni: patroni{holders, f.voters()}}
 	switch {
 	case existing == nil && len(holders.hosts) == 0:
 		return nil, nil
@@ -193,7 +194,7 @@ func (c *copies) checkFirewalls() error {
 
 func (c *copies) clientsOf(p port) *fleet {
 	switch p.number {
-	case patroniPort:
+	case patroniPort, etcdClientPort:
 		return c.holders
 	case etcdPeerPort:
 		return c.etcd.fleet

@@ -104,6 +104,13 @@ func TestCopiesExcludeTheUsersDatabase(t *testing.T) {
 	}
 }
 
+func TestPatroniNeverReadsFromItsOwnEtcdMember(t *testing.T) {
+	f := fleetWith(t, "database: [fra, two]")
+	if got := fmt.Sprint(patroni{f.holders(), f.voters()}.etcdEndpointsFor(f.hosts[0])); got != "[192.0.2.2:7435 192.0.2.4:7435]" {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestHolderReachesItsOwnCopyOnLoopback(t *testing.T) {
 	f := fleetWith(t, "database: [fra, syd]")
 	got := ownDatabase(f.holders().hosts...).urlFor(f.hosts[3]).String()

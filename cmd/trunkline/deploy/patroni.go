@@ -19,7 +19,10 @@ const (
 )
 
 // patroni runs the database on some hosts.
-type patroni struct{ *fleet }
+type patroni struct {
+	*fleet
+	voters *fleet // run etcd
+}
 
 // patroniMember is an entry of 'patronictl list'.
 type patroniMember struct {
@@ -36,7 +39,8 @@ func (p patroni) converge(origin *host, connections int, clients []string) error
 	if err := p.each(func(h *host) error { return p.configure(h, origin.database.version, clients) }); err != nil {
 		return err
 	}
-	if err := origin.call("share_settings", patroniSettings(connections)); err != nil {
+	// patronictl may read from a member that lags.
+	if err := poll(context.Background(), etcdWait, func() error { return origin.call("share_settings", patroniSettings(connections)) }); err != nil {
 		return err
 	}
 	if !origin.database.isCopy {
@@ -73,17 +77,28 @@ func (p patroni) configure(h *host, version string, clients []string) error {
 		rules = append(rules, "hostssl replication replicator "+peer+" scram-sha-256", "hostssl postgres replicator "+peer+" scram-sha-256")
 	}
 	list, _ := json.Marshal(rules)
+	members, _ := json.Marshal(p.etcdEndpointsFor(h))
 
 	everywhere := netip.IPv4Unspecified()
 	if h.address.Is6() {
 		everywhere = netip.IPv6Unspecified()
 	}
 	config := strings.NewReplacer(
-		"{name}", h.nodeID, "{version}", version, "{pg_hba}", string(list),
+		"{name}", h.nodeID, "{version}", version, "{pg_hba}", string(list), "{etcd}", string(members),
 		"{api_listen}", netip.AddrPortFrom(everywhere, patroniPort).String(), "{api}", netip.AddrPortFrom(h.address, patroniPort).String(),
 		"{port}", strconv.Itoa(databasePort), "{database}", h.databaseEndpoint().String(),
 	).Replace(script("patroni.yaml"))
 	return h.call(append([]string{"configure_patroni", script("game-patroni.service"), config, h.address.String()}, clients...)...)
+}
+
+// etcdEndpointsFor leaves out the host's own member, unless there is no other. scripts/patroni.yaml has the reason.
+func (p patroni) etcdEndpointsFor(h *host) (endpoints []string) {
+	for _, voter := range p.voters.hosts {
+		if voter != h || len(p.voters.hosts) == 1 {
+			endpoints = append(endpoints, netip.AddrPortFrom(voter.address, etcdClientPort).String())
+		}
+	}
+	return endpoints
 }
 
 // patroniMembers returns the members by their database's address.

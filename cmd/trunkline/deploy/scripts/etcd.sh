@@ -32,6 +32,7 @@ import_secrets() {
 # install_etcd UNIT ADDRESS PEER... Each peer is a CIDR.
 install_etcd() {
   install_unstarted etcd etcd-server etcd-client openssl
+  [[ $(etcd --help 2>&1) == *--enable-v2* ]] || fail "the database needs etcd 3.4 or 3.5, as in Debian 12 and 13"
   issue_certificate $failover etcd etcd "$2"
   write_file /etc/systemd/system/game-etcd.service 644 "$1"
   admit_only game-etcd "${@:3}"
@@ -57,7 +58,7 @@ reset_etcd() {
 join_etcd() {
   reset_etcd
   write_file $failover/etcd.env 644 "ETCD_NAME=$1
-ETCD_LISTEN_PEER_URLS=https://0.0.0.0:${2##*:}
+ETCD_ADVERTISE_CLIENT_URLS=${2%:*}:7435
 ETCD_INITIAL_ADVERTISE_PEER_URLS=$2
 ETCD_INITIAL_CLUSTER_STATE=$3
 ETCD_INITIAL_CLUSTER=$4

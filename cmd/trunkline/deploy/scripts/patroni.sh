@@ -25,6 +25,8 @@ install_patroni() {
 configure_patroni() {
   issue_certificate /etc/game/database server postgres "$3"
   issue_certificate $failover patroni postgres "$3"
+  # Patroni may have started at boot.
+  [[ -e /run/game-patroni.loaded || ! -e $failover/patroni.yaml ]] || install -m 600 $failover/patroni.yaml /run/game-patroni.loaded
   write_file $failover/patroni.yaml.next 600 "${2//'{password}'/$(<$failover/password)}"
   chown postgres: $failover/patroni.yaml.next
   mv $failover/patroni.yaml.next $failover/patroni.yaml
@@ -36,7 +38,9 @@ patroni_control() { patronictl --config-file $failover/patroni.yaml "$@"; }
 
 # share_settings YAML. patronictl can only edit settings that exist.
 share_settings() {
-  [ -n "$(etcd_control get /service/game/config)" ] || etcd_control put /service/game/config '{"ttl": 20}' >/dev/null
+  v2=(env ETCDCTL_API=2 etcdctl --no-sync --endpoints https://127.0.0.1:7435
+    --ca-file "$failover/ca.crt" --cert-file "$failover/etcd.crt" --key-file "$failover/etcd.key")
+  "${v2[@]}" get --quorum /service/game/config >/dev/null 2>&1 || quietly "${v2[@]}" mk /service/game/config '{"ttl": 20}'
   write_file "$work/settings.yaml" 600 "$1"
   quietly patroni_control edit-config --force --quiet --apply "$work/settings.yaml" game
 }
@@ -68,13 +72,18 @@ END
   start_patroni
 }
 
-# A Patroni that has only just started would exit on SIGHUP.
+# start_patroni also makes a running Patroni adopt its file, without stopping PostgreSQL. A reload does not change the list of etcd's members.
 start_patroni() {
-  if [ $failover/patroni.yaml -nt /run/game-patroni.loaded ] && systemctl is-active --quiet game-patroni; then
-    systemctl reload game-patroni
+  loaded=/run/game-patroni.loaded
+  if systemctl is-active --quiet game-patroni && ! cmp -s $failover/patroni.yaml $loaded; then
+    if [ "$(grep '^  hosts:' $failover/patroni.yaml)" = "$(grep -s '^  hosts:' $loaded)" ]; then
+      systemctl reload game-patroni
+    else
+      systemctl kill --kill-who=main --signal KILL game-patroni
+    fi
   fi
   systemctl enable --quiet --now game-patroni
-  touch /run/game-patroni.loaded
+  install -m 600 $failover/patroni.yaml $loaded
 }
 
 is_primary() { sql "$1" <<<"SELECT NOT pg_is_in_recovery()"; }

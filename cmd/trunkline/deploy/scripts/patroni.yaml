@@ -3,9 +3,11 @@
 scope: game
 name: "{name}"
 
-# Patroni uses only this host's member.
-etcd3:
-  hosts: 127.0.0.1:7435
+# Both choices keep a former primary from taking the leader key back, which would lose commits.
+# - This is API v2, because with v3, Patroni 3.0 overwrites the key without comparing it.
+# - These are only the other hosts' members, because Patroni reads without a quorum, and a partitioned member's data is stale.
+etcd:
+  hosts: {etcd}
   use_proxies: true
   protocol: https
   cacert: /etc/game/failover/ca.crt
