@@ -98,6 +98,37 @@ func TestDeployedDatabaseGetsNewHosts(t *testing.T) {
 	g.ledger.check()
 }
 
+// The nodes keep running, so that only the database needs a recovery.
+func TestDeployedDatabaseRecoversFromOneCopy(t *testing.T) {
+	testenv.NeedTools(t, "patroni", "etcd", "etcdctl")
+	w, regions := newInternet(t), []string{"fra", "iad", "syd"}
+	g := &replicatedGame{deployedGame: w.newGame()}
+	for _, region := range regions {
+		w.boot(region)
+	}
+	g.list("database: [fra, iad]", regions...)
+	w.publishRecords(g.isRejected("deploy", "7432/tcp 7433/tcp 7434/tcp 7435/tcp"))
+	if out := g.succeeds("deploy", "to each commit"); strings.Contains(out, "single point of failure") {
+		t.Error("a replicated database is called a single point of failure")
+	}
+	g.query("fra", "CREATE TABLE witness AS SELECT 'committed' AS word")
+
+	for _, region := range []string{"syd", "fra"} {
+		w.servers[region].run("systemctl disable --now game-etcd; rm -r /var/lib/game-etcd")
+	}
+	w.servers["fra"].run("systemctl disable --now game-patroni; rm -r /var/lib/postgresql/*/game /etc/game/failover /etc/game/database")
+	g.expect("deploy", false, "etcd has no quorum", "#if-two-hosts-are-lost")
+	w.servers["iad"].run("systemctl stop game-etcd; rm -r /var/lib/game-etcd/member")
+	g.succeeds("deploy", "primary is "+w.address("iad"), "to each commit")
+	if got := g.query("fra", "SELECT word FROM witness"); got != "committed" {
+		t.Errorf("the new standby has %q", got)
+	}
+
+	// The first host, which makes the backups, is now the standby.
+	backup := w.servers["fra"].run("systemctl start game-backup; ls /var/backups/game")
+	g.succeeds("restore "+backup, "Restored the backup")
+}
+
 // convertWhileBotsPlay deploys a game to three regions, and then adds a standby.
 func convertWhileBotsPlay(t *testing.T) *replicatedGame {
 	testenv.NeedTools(t, "patroni", "etcd", "etcdctl", "curl")

@@ -12,8 +12,9 @@ import (
 const (
 	// The scripts and units repeat these ports.
 	patroniPort, etcdPeerPort, etcdClientPort = 7433, 7434, 7435
-	// minVoters is the smallest etcd cluster that survives the loss of a member.
-	minVoters = 3
+	// voterCount is the smallest etcd cluster that survives the loss of a member. In a larger one, Patroni could read stale data from a
+	// member that is partitioned together with it.
+	voterCount = 3
 )
 
 // parseCopies returns the hosts that the setting 'database' names.
@@ -23,6 +24,9 @@ func parseCopies(list *yaml.Node, hosts []hostLine) (named []hostLine, err error
 	}
 	if list.Kind != yaml.SequenceNode || len(list.Content) == 0 {
 		return nil, errorAt(list, "set database to a list of the hosts that hold a copy, such as [fra, iad]; a URL belongs in DATABASE_URL")
+	}
+	if len(list.Content) > voterCount {
+		return nil, errorAt(list, "name at most three hosts in database")
 	}
 	for _, entry := range list.Content {
 		name := scalar(entry)
@@ -57,22 +61,22 @@ func (f *fleet) holders() *fleet {
 	})
 }
 
-// voters returns the hosts that run etcd: the holders, those that run it already, and enough others for a majority to survive a loss.
+// voters returns the hosts that run etcd: the holders, and others up to voterCount. It prefers present members, and then other regions.
 func (f *fleet) voters() *fleet {
 	chosen := f.holders().hosts
 	isInNewRegion := func(h *host) bool {
 		return !slices.ContainsFunc(chosen, func(other *host) bool { return other.region == h.region })
 	}
-	add := func(limit int, suits func(*host) bool) {
+	isMember := func(h *host) bool { return h.database.isEtcdMember }
+	for _, suits := range []func(*host) bool{
+		func(h *host) bool { return isMember(h) && isInNewRegion(h) }, isMember, isInNewRegion, func(*host) bool { return true },
+	} {
 		for _, h := range f.hosts {
-			if len(chosen) < limit && !slices.Contains(chosen, h) && suits(h) {
+			if len(chosen) < voterCount && !slices.Contains(chosen, h) && suits(h) {
 				chosen = append(chosen, h)
 			}
 		}
 	}
-	add(len(f.hosts), func(h *host) bool { return h.database.isEtcdMember })
-	add(minVoters, isInNewRegion)
-	add(minVoters, func(*host) bool { return true })
 	return f.where(func(h *host) bool { return slices.Contains(chosen, h) })
 }
 
@@ -109,7 +113,7 @@ type copies struct {
 // planCopies returns nil if the database has a single server, without Patroni.
 func planCopies(f *fleet) (*copies, error) {
 	holders, existing := f.holders(), f.first(func(h *host) bool { return h.database.isCopy })
-	c := &copies{fleet: f, holders: holders, etcd: etcd{f.voters()}, patroni: patroni{holders, f.voters()}}
+	c := &copies{fleet: f, holders: holders, etcd: etcd{f.voters(), f}, patroni: patroni{holders, f.voters()}}
 	switch {
 	case existing == nil && len(holders.hosts) == 0:
 		return nil, nil
@@ -120,7 +124,7 @@ func planCopies(f *fleet) (*copies, error) {
 		if c.origin = holders.first(func(h *host) bool { return h.database.isCopy }); c.origin == nil {
 			return nil, fmt.Errorf("no host in 'database' has the saved rooms; add %s to it in %s", existing, f.file.path)
 		}
-	case len(holders.hosts) < 2 || len(f.hosts) < minVoters:
+	case len(holders.hosts) < 2 || len(f.hosts) < voterCount:
 		return nil, fmt.Errorf("%s: failover needs at least three hosts, and at least two of them in 'database'", f.file.path)
 	default:
 		c.origin = cmp.Or(holders.first(f.hasLiveRooms), holders.first((*host).hasData), holders.hosts[0])
@@ -147,7 +151,7 @@ func (c *copies) check() error {
 	if err := c.checkPrimaryStays(); err != nil {
 		return err
 	}
-	if len(c.holders.hosts) < 2 || len(c.hosts) < minVoters {
+	if len(c.holders.hosts) < 2 || len(c.hosts) < voterCount {
 		c.say("Warning: the database cannot fail over until there are three hosts again, and two of them in 'database'.")
 	}
 	return c.checkFirewalls()
@@ -167,7 +171,7 @@ func (c *copies) retiring() *fleet {
 
 func (c *copies) checkPrimaryStays() error {
 	return c.retiring().each(func(h *host) error {
-		if out, _ := h.run("is_primary", fmt.Sprint(databasePort)); out == "t" {
+		if h.isPrimary() {
 			return h.wrap(fmt.Errorf("it is the database's primary; keep it in 'database', or first run '%s switchover game' there", patronictl))
 		}
 		return nil
@@ -206,7 +210,7 @@ func (c *copies) clientsOf(p port) *fleet {
 func (c *copies) setUp(connections int) error {
 	if !c.origin.database.isCopy {
 		// Any etcd data is from an interrupted conversion or a lost database, so it must not decide anything.
-		if err := c.etcd.reset(); err != nil {
+		if err := resetEtcd(c.fleet); err != nil {
 			return err
 		}
 		if !c.origin.hasData() {
@@ -219,6 +223,14 @@ func (c *copies) setUp(connections int) error {
 		}
 	}
 
+	err := c.retiring().each(func(h *host) error {
+		c.say("%s: stopping its copy of the database. The data stays in /var/lib/postgresql/%s/game", h, h.database.version)
+		return h.call("systemctl", "disable", "--quiet", "--now", "game-patroni")
+	})
+	if err != nil {
+		return err
+	}
+
 	c.say("Setting up etcd and Patroni")
 	if err := c.install(); err != nil {
 		return err
@@ -226,13 +238,7 @@ func (c *copies) setUp(connections int) error {
 	if err := c.etcd.converge(c.origin); err != nil {
 		return err
 	}
-	if err := c.patroni.converge(c.origin, connections, c.cidrs()); err != nil {
-		return err
-	}
-	return c.retiring().each(func(h *host) error {
-		c.say("%s: stopping its copy of the database. The data stays in /var/lib/postgresql/%s/game", h, h.database.version)
-		return h.call("systemctl", "disable", "--quiet", "--now", "game-patroni")
-	})
+	return c.patroni.converge(c.origin, connections, c.cidrs())
 }
 
 // install gives the voters their packages and the origin's secrets, so that any holder can be the next deploy's origin.
@@ -241,6 +247,8 @@ func (c *copies) install() error {
 	if err != nil {
 		return c.origin.wrap(err)
 	}
+	// A member that is about to leave still counts for the quorum.
+	admitted := c.where(func(h *host) bool { return h.database.isEtcdMember || slices.Contains(c.etcd.hosts, h) }).cidrs()
 	return c.etcd.each(func(h *host) error {
 		directories := []string{"failover"}
 		if slices.Contains(c.holders.hosts, h) {
@@ -252,6 +260,6 @@ func (c *copies) install() error {
 		if err := h.call(append([]string{"import_secrets", secrets}, directories...)...); err != nil {
 			return err
 		}
-		return h.call(append([]string{"install_etcd", script("game-etcd.service"), h.address.String()}, c.etcd.cidrs()...)...)
+		return h.call(append([]string{"install_etcd", script("game-etcd.service"), h.address.String()}, admitted...)...)
 	})
 }

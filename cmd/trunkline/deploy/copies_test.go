@@ -50,6 +50,7 @@ func TestDatabaseSettingNamesHosts(t *testing.T) {
 		"[fra, 192.0.2.1]":              "twice",
 		"[fra, ams]":                    "entry 2",
 		"[fra, [syd]]":                  "entry 2",
+		"[fra, two, syd, 192.0.2.3]":    "at most three",
 		"[]":                            "a list",
 		"postgres://ann:hunter2@db/x":   "DATABASE_URL",
 		"[postgres://ann:hunter2@db/x]": "entry 1",

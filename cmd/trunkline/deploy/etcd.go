@@ -14,7 +14,10 @@ import (
 const etcdWait = 45 * time.Second
 
 // etcd makes some hosts the members of one etcd cluster.
-type etcd struct{ *fleet }
+type etcd struct {
+	*fleet
+	listed *fleet // also has the hosts that are to be no members
+}
 
 // etcdMember is a line of 'etcdctl member list'.
 type etcdMember struct {
@@ -35,8 +38,8 @@ func (h *host) peerURL() string {
 	return "https://" + netip.AddrPortFrom(h.address, etcdPeerPort).String()
 }
 
-func (e etcd) reset() error {
-	return e.where(func(h *host) bool { return h.database.isEtcdMember }).each(func(h *host) error {
+func resetEtcd(f *fleet) error {
+	return f.where(func(h *host) bool { return h.database.isEtcdMember }).each(func(h *host) error {
 		h.database.isEtcdMember = false
 		return h.call("reset_etcd")
 	})
@@ -57,16 +60,26 @@ func (e etcd) converge(founder *host) error {
 	}
 
 	var kept []*host
+	var gone, leaving []etcdMember
 	for _, m := range members {
 		// A member that has lost its data must not vote again under its old ID. A learner is left over from an interrupted deploy.
-		if h := e.first(func(h *host) bool { return h.peerURL() == m.peerURL }); h != nil && h.database.isEtcdMember && !m.isLearner {
+		switch h := e.listed.first(func(h *host) bool { return h.peerURL() == m.peerURL }); {
+		case h == nil || !h.database.isEtcdMember || m.isLearner:
+			gone = append(gone, m)
+		case slices.Contains(e.hosts, h):
 			kept = append(kept, h)
-			continue
+		default:
+			leaving = append(leaving, m)
 		}
+	}
+	for _, m := range slices.Concat(gone, leaving) {
 		e.say("Removing the former etcd member at %s", m.peerURL)
 		if err := asked.changeEtcd("remove", m.id); err != nil {
 			return err
 		}
+	}
+	if err := resetEtcd(e.listed.where(func(h *host) bool { return !slices.Contains(e.hosts, h) })); err != nil {
+		return err
 	}
 	for _, h := range e.where(func(h *host) bool { return !slices.Contains(kept, h) }).hosts {
 		if err := e.add(asked, h); err != nil {

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,12 +50,21 @@ func (p patroni) converge(origin *host, connections int, clients []string) error
 			return err
 		}
 	}
-	if err := p.each(func(h *host) error { return h.call("start_patroni") }); err != nil {
+	// The running backends do not know a new holder, so it starts only after the restarts, which could make it the primary.
+	existing := p.where(func(h *host) bool { return h == origin || h.database.runsPatroni })
+	if err := existing.each(func(h *host) error { return p.start(h, false) }); err != nil {
 		return err
 	}
-
+	for _, h := range existing.hosts {
+		if err := p.start(h, true); err != nil {
+			return err
+		}
+	}
 	primary, err := p.awaitPrimary(origin)
 	if err != nil {
+		return err
+	}
+	if err := p.each(func(h *host) error { return p.start(h, true) }); err != nil {
 		return err
 	}
 	standbys := p.where(func(h *host) bool { return h != primary })
@@ -66,6 +76,26 @@ func (p patroni) converge(origin *host, connections int, clients []string) error
 		return err
 	}
 	return p.report(primary, standbys)
+}
+
+// start makes a host's Patroni run with its present file.
+func (p patroni) start(h *host, mayStopPrimary bool) error {
+	action, err := h.run("patroni_needs")
+	if err != nil {
+		return h.wrap(err)
+	}
+	if action == "restart" {
+		if h.isPrimary() && !mayStopPrimary {
+			return nil
+		}
+		p.say("%s: restarting Patroni and PostgreSQL, because etcd has other members", h)
+	}
+	return h.call("start_patroni", cmp.Or(action, "start"))
+}
+
+func (h *host) isPrimary() bool {
+	out, _ := h.run("is_primary", strconv.Itoa(databasePort)) // fails unless PostgreSQL is running
+	return out == "t"
 }
 
 func (p patroni) configure(h *host, version string, clients []string) error {
@@ -121,7 +151,7 @@ func (p patroni) awaitPrimary(asked *host) (primary *host, err error) {
 		members, err := asked.patroniMembers()
 		primary = p.first(func(h *host) bool {
 			m := members[h.address.String()]
-			return m.Role == "Leader" && m.State == "running"
+			return m.Role == "Leader" && m.State == "running" && h.isPrimary()
 		})
 		if err == nil && primary == nil {
 			err = fmt.Errorf("the database has no primary. On %s, see '%s list' and 'journalctl -u game-patroni'. "+
@@ -178,7 +208,8 @@ func (p patroni) report(primary *host, standbys *fleet) error {
 	var synchronous *host
 	err := poll(context.Background(), patroniWait/3, func() error {
 		members, err := primary.patroniMembers()
-		synchronous = standbys.first(func(h *host) bool { return members[h.address.String()].Role == "Sync Standby" })
+		awaited, _ := primary.run("synchronous_standby", strconv.Itoa(databasePort))
+		synchronous = standbys.first(func(h *host) bool { return members[h.address.String()].Role == "Sync Standby" && h.nodeID == awaited })
 		if err == nil && synchronous == nil {
 			err = fmt.Errorf("the database has no synchronous standby yet, so it cannot fail over. On %s, see '%s list'", primary, patronictl)
 		}

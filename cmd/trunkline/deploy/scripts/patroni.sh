@@ -2,6 +2,8 @@
 # Runs the game's PostgreSQL under Patroni.
 
 failover=/etc/game/failover
+# This is a copy of the file that the running Patroni has read.
+loaded=/run/game-patroni.loaded
 
 # Prints the major version and the system identifier of the host's data.
 describe_data() {
@@ -26,7 +28,7 @@ configure_patroni() {
   issue_certificate /etc/game/database server postgres "$3"
   issue_certificate $failover patroni postgres "$3"
   # Patroni may have started at boot.
-  [[ -e /run/game-patroni.loaded || ! -e $failover/patroni.yaml ]] || install -m 600 $failover/patroni.yaml /run/game-patroni.loaded
+  [[ -e $loaded || ! -e $failover/patroni.yaml ]] || install -m 600 $failover/patroni.yaml $loaded
   write_file $failover/patroni.yaml.next 600 "${2//'{password}'/$(<$failover/password)}"
   chown postgres: $failover/patroni.yaml.next
   mv $failover/patroni.yaml.next $failover/patroni.yaml
@@ -69,26 +71,27 @@ END
   systemctl disable --quiet --now "$unit"
   mv --backup=numbered -T "$conf" /etc/game/database/before-patroni
   rm -rf "/etc/systemd/system/$unit.service.d"
-  start_patroni
+  start_patroni start
 }
 
-# start_patroni also makes a running Patroni adopt its file, without stopping PostgreSQL. A reload does not change the list of etcd's members.
+# Prints what a running Patroni needs to adopt its file. A reload does not change the list of etcd's members.
+patroni_needs() {
+  if ! systemctl is-active --quiet game-patroni || cmp -s $failover/patroni.yaml $loaded; then return; fi
+  if [ "$(grep '^  hosts:' $failover/patroni.yaml)" = "$(grep -s '^  hosts:' $loaded)" ]; then echo reload; else echo restart; fi
+}
+
+# start_patroni start|reload|restart
 start_patroni() {
-  loaded=/run/game-patroni.loaded
-  if systemctl is-active --quiet game-patroni && ! cmp -s $failover/patroni.yaml $loaded; then
-    if [ "$(grep '^  hosts:' $failover/patroni.yaml)" = "$(grep -s '^  hosts:' $loaded)" ]; then
-      systemctl reload game-patroni
-    else
-      systemctl kill --kill-who=main --signal KILL game-patroni
-    fi
-  fi
-  systemctl enable --quiet --now game-patroni
+  systemctl enable --quiet game-patroni
+  systemctl "$1" game-patroni
   install -m 600 $failover/patroni.yaml $loaded
 }
 
 is_primary() { sql "$1" <<<"SELECT NOT pg_is_in_recovery()"; }
 
 streaming_standbys() { sql "$1" <<<"SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'"; }
+
+synchronous_standby() { sql "$1" <<<"SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'"; }
 
 running_copies() { sql "$1" <<<"SELECT count(*) FROM pg_stat_progress_basebackup"; }
 
