@@ -155,7 +155,7 @@ func convertWhileBotsPlay(t *testing.T) *replicatedGame {
 func (g *replicatedGame) awaitStandby() (primary, standby string) {
 	g.t.Helper()
 	harness.WaitWithin(g.t, 3*time.Minute, "a synchronous standby", func() bool {
-		out, _ := g.world.servers[g.holders[1]].machine.Command("sh", "-c", "sleep 1; "+patronictl+" list --format json").Output()
+		out, _ := g.world.servers[g.holders[1]].machine.Command("sh", "-c", "sleep 1; "+patronictl+" list --format json").Output() // the interval of polling
 		var members []struct{ Member, Role, State string }
 		_ = json.Unmarshal(out, &members)
 		regions := map[string]string{}
