@@ -205,8 +205,9 @@ func (g *replicatedGame) measure(what string) {
 func (g *replicatedGame) checkFailoverExposure() {
 	t, w := g.t, g.world
 	fra, iad := w.address("fra"), w.servers["iad"]
+	// etcd's peer port offers HTTP/2, but does not speak it.
 	status := func(arguments string) string {
-		return iad.run("curl -s -m 5 -o /dev/null -w '%{http_code}' --cacert /etc/game/failover/ca.crt " + arguments + " || true")
+		return iad.run("curl --http1.1 -s -m 5 -o /dev/null -w '%{http_code}' --cacert /etc/game/failover/ca.crt " + arguments + " || true")
 	}
 	const certificate = "--cert /etc/game/failover/patroni.crt --key /etc/game/failover/patroni.key "
 	for _, url := range []string{fra + ":7433/patroni", fra + ":7434/version", fra + ":7435/v2/keys/service/game/leader"} {

@@ -285,7 +285,7 @@ func (e *environment) provideStore(f *fleet, change StoreChange) error {
 
 func (e *environment) setUpDatabase(f *fleet) (err error) {
 	poolSize, _ := strconv.Atoi(e.inherited(f).with(e.variables).get("DATABASE_POOL"))
-	connections := connectionLimit(len(f.hosts), max(poolSize, defaultPoolSize))
+	connections := connectionLimit(f.backendCount(), max(poolSize, defaultPoolSize))
 	if e.copies != nil {
 		err = e.copies.setUp(connections)
 	} else {
