@@ -16,6 +16,9 @@
 //	settings.go    a node's configuration file
 //	nodes.go       starting, joining and restarting nodes
 //	database.go    the store's location, and the default database
+//	copies.go      the hosts that hold a copy of that database
+//	etcd.go        the etcd cluster that Patroni needs
+//	patroni.go     Patroni, which replicates the database and fails over
 //	environment.go the app, the store and the variables that backends need
 //	tests.go       the game's tests
 //	build.go       the game's build

@@ -49,8 +49,8 @@ func (n network) privatePorts(h *host) (ports []port) {
 	if !h.config.isExternal() {
 		ports = []port{{gossipPort, "tcp"}, {gossipPort, "udp"}, {nodePort, "tcp"}}
 	}
-	if n.hasOwnDatabase && h == n.fleet.hosts[0] {
-		ports = append(ports, port{databasePort, "tcp"})
+	if n.hasOwnDatabase {
+		ports = append(ports, n.fleet.databasePorts(h)...)
 	}
 	return ports
 }
@@ -90,7 +90,8 @@ func (n network) nameServers() []*host {
 func (n network) isNew() bool {
 	f := n.fleet
 	lacksCertificate := len(missingCertificates(f.status(), f.file.certificateNames())) > 0
-	return n.hasOtherNodes() || f.first(func(h *host) bool {
+	hasNewCopy := f.holders().first(func(h *host) bool { return !h.database.runsPatroni }) != nil
+	return n.hasOtherNodes() || hasNewCopy || f.first(func(h *host) bool {
 		return h.config.ordersCertificates() && lacksCertificate || !h.config.isExternal() && h.config.text("dns-zone") != f.file.zone
 	}) != nil
 }
@@ -141,7 +142,7 @@ func (n network) checkPorts() error {
 			p := port{l.port, l.protocol}
 			isNeeded := slices.Contains(n.publicPorts(), p) || slices.Contains(n.privatePorts(h), p)
 			isElsewhere := l.port == 53 && l.address.IsValid() && l.address != h.local // such as systemd-resolved
-			if isNeeded && !isElsewhere && l.program != "trunkline" && l.program != "postgres" {
+			if isNeeded && !isElsewhere && l.program != "trunkline" && !h.isDatabase(l) {
 				return h.wrap(fmt.Errorf("%s is using port %s; stop it, or choose another host", l.program, p))
 			}
 		}

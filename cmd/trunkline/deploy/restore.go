@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -115,7 +114,7 @@ func (r *restoration) chooseStore() error {
 		return err
 	}
 	former := r.env.former
-	if r.env.usesOwnDatabase() && former.url != nil && former.url.Port() != strconv.Itoa(databasePort) && r.StoreChange != SwitchStore {
+	if r.env.usesOwnDatabase() && former.url != nil && !former.isOwn() && r.StoreChange != SwitchStore {
 		return fmt.Errorf("the hosts use %s; set DATABASE_URL, or add --switch-store to restore into the default database", former)
 	}
 	return nil
