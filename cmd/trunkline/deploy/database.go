@@ -88,6 +88,12 @@ func parseDatabaseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
+// parametersOf parses a URL's query as libpq does, for which a plus sign is not a space.
+func parametersOf(u *url.URL) url.Values {
+	query, _ := url.ParseQuery(strings.ReplaceAll(u.RawQuery, "+", "%2B")) // parseDatabaseURL has checked it
+	return query
+}
+
 // endpoint is one of the servers in a database's URL.
 type endpoint struct{ name, port string }
 
@@ -120,7 +126,7 @@ func userDatabase(text, project string) (*database, error) {
 		return nil, err
 	}
 	d := &database{url: u}
-	if file := u.Query().Get("sslrootcert"); file != "" && file != "system" {
+	if file := parametersOf(u).Get("sslrootcert"); file != "" && file != "system" {
 		if !filepath.IsAbs(file) {
 			file = filepath.Join(project, file)
 		}
@@ -205,7 +211,7 @@ func (d *database) urlFor(h *host) *url.URL {
 		u.Host = joinEndpoints(endpoints)
 	}
 	if d.certificate != "" {
-		query := u.Query()
+		query := parametersOf(&u)
 		query.Set("sslrootcert", d.certificatePath())
 		u.RawQuery = strings.NewReplacer("%2F", "/", "+", "%20").Replace(query.Encode())
 	}
@@ -284,7 +290,7 @@ func (l storeLocation) describeAt(endpoints ...endpoint) string {
 	database := cmp.Or(strings.TrimPrefix(l.url.Path, "/"), l.url.User.Username())
 	text := fmt.Sprintf("the database %q at %s", database, joinEndpoints(endpoints))
 	for _, key := range locationParameters {
-		if value := l.url.Query().Get(key); value != "" {
+		if value := parametersOf(l.url).Get(key); value != "" {
 			text += fmt.Sprintf(" with %s=%q", key, value)
 		}
 	}
@@ -296,7 +302,7 @@ func (l storeLocation) forCopy() (address, prefix, passwordLines string) {
 	if l.url == nil {
 		return storeDirectory, "", ""
 	}
-	u, query := *l.url, l.url.Query()
+	u, query := *l.url, parametersOf(l.url)
 	password, _ := u.User.Password()
 	password = cmp.Or(query.Get("password"), password)
 	query.Del("password")

@@ -173,3 +173,15 @@ func TestBackendGetsADirectoryOnlyIfItsRoomsAreThere(t *testing.T) {
 		}
 	}
 }
+
+func TestPlusSignInAPasswordIsKept(t *testing.T) {
+	d, err := userDatabase("postgres://ann@db/game?password=a+b", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.certificate = "certificate"
+	h := hostAt("192.0.2.1", "")
+	if _, _, passwords := (storeLocation{h, d.urlFor(h)}).forCopy(); passwords != "db:5432:*:ann:a+b\n" {
+		t.Errorf("the password file has %q", passwords)
+	}
+}

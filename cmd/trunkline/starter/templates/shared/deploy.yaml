@@ -9,6 +9,9 @@ hosts:
   # - { ssh: root@198.51.100.1, region: iad }
   # - { ssh: root@192.0.2.1, region: syd }
 
+# With three or more hosts, keep a standby of the database that takes over automatically.
+# database: [fra, iad]
+
 # The backend processes on each host: a number, or auto for one per core and at least two. Together they may use half of the
 # host's memory, unless you set each one's limit.
 processes: auto
