@@ -51,6 +51,23 @@ func pack(dist string) (build, error) {
 	return build{archive.Bytes(), fmt.Sprintf("%x", digest.Sum(nil))}, nil
 }
 
+// checkSupports fails if the database has several hosts, and the build has an SDK that would exit on such a URL.
+func (b build) checkSupports(d *database) error {
+	const oldSDKsError = "the pg driver supports only one host"
+	if len(endpointsOf(d.url)) == 1 {
+		return nil
+	}
+	files, err := gzip.NewReader(bytes.NewReader(b.archive))
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(files)
+	if bytes.Contains(text, []byte(oldSDKsError)) {
+		return errors.New("its SDK is 0.7.0 or older, and cannot use a database with several hosts")
+	}
+	return err
+}
+
 // addTree differs from tar's AddFS in that it follows links, which would dangle on a host, and omits times and owners.
 func addTree(w *tar.Writer, root, name string) error {
 	file := filepath.Join(root, name)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 )
 
@@ -30,5 +31,24 @@ func TestDigestDependsOnlyOnTheContent(t *testing.T) {
 	}
 	if _, err := pack(t.TempDir()); err == nil || !strings.Contains(err.Error(), "dist/server/main.js") {
 		t.Errorf("an empty build gives %v", err)
+	}
+}
+
+func TestOldSDKIsRejectedForADatabaseWithSeveralHosts(t *testing.T) {
+	one, two := ownDatabase(hostAt("192.0.2.1", "")), ownDatabase(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", ""))
+	current, err := os.ReadFile("../../../sdk/js/backend/store/postgres-url.js")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const released = `throw invalid("the pg driver supports only one host, so use a name that points to the primary");`
+	for _, code := range []string{string(current), released} {
+		dist := t.TempDir()
+		if err := os.CopyFS(dist, fstest.MapFS{"server/main.js": {Data: []byte(code)}, "web/index.html": {}}); err != nil {
+			t.Fatal(err)
+		}
+		b, err := pack(dist)
+		if err != nil || b.checkSupports(one) != nil || (b.checkSupports(two) != nil) != (code == released) {
+			t.Errorf("%.20q: got %v, %v and %v", code, err, b.checkSupports(one), b.checkSupports(two))
+		}
 	}
 }

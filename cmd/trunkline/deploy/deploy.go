@@ -130,7 +130,7 @@ func Rollback(ctx context.Context, cfg Config) error {
 			return err
 		}
 		if !cfg.Drop {
-			if err := hosts.checkDrops(); err != nil {
+			if err := hosts.checkDrops(nil); err != nil {
 				return fmt.Errorf("%w\nNothing was changed", err)
 			}
 		}
@@ -193,6 +193,9 @@ func (d *deployment) check(ctx context.Context) (err error) {
 	if d.build, err = buildGame(ctx, filepath.Dir(d.File), d.fleet.file.zone, d.BuildOutput); err != nil {
 		return err
 	}
+	if err := d.build.checkSupports(d.env.database); err != nil {
+		return fmt.Errorf("check the build: %w; upgrade the project's @trunkline packages", err)
+	}
 	return d.uploadPackage(ctx)
 }
 
@@ -244,6 +247,9 @@ func (d *deployment) apply(ctx context.Context) error {
 		return err
 	}
 	if err := d.releases.release(d.build, wanted); err != nil {
+		if h := d.fleet.reference; h != nil && d.env.copies != nil && h.env.get("DATABASE_URL") != wanted[h].get("DATABASE_URL") {
+			d.fleet.say("Warning: the live release does not know all copies of the database, so a failover can stop the game until a deploy succeeds.")
+		}
 		return err
 	}
 	d.finish()

@@ -9,15 +9,15 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// checkDrops fails if the file lacks a part of the running game, as an outdated copy does.
-func (f *fleet) checkDrops() error {
+// checkDrops fails if the file lacks a part of the running game, as an outdated copy does. It checks the backends, and adds the other parts.
+func (f *fleet) checkDrops(others []string) error {
 	var list admin.BackendList
 	if running := f.first(func(h *host) bool { return h.status.Ready }); running != nil {
 		if err := running.query(&list, "backends"); err != nil {
 			return err
 		}
 	}
-	dropped := slices.Concat(f.droppedBackends(list.Backends), f.droppedZones())
+	dropped := slices.Concat(f.droppedBackends(list.Backends), others)
 	if len(dropped) == 0 {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 // client port, which has TLS and is open in every firewall. NODE_URL stays one address, because older backends expect that.
 func (f *fleet) withFallback(h *host, env envFile) envFile {
 	// Each host's file derives from the reference host's. These lines always come last, or the next deploy would see a change.
-	env = env.with(variables{"BACKEND_FALLBACK_URL": "", "BACKEND_FALLBACK_ADDRESSES": ""})
+	env = withoutFallback(env)
 	others := f.where(func(other *host) bool { return other != h && other.acceptsFallback() })
 	if !f.file.processes.hasCount() || len(others.hosts) == 0 || h.config.isExternal() { // an external node announces the others
 		return env
@@ -28,6 +28,10 @@ func (f *fleet) withFallback(h *host, env envFile) envFile {
 	slices.Sort(near)
 	slices.Sort(far)
 	return env.with(variables{"BACKEND_FALLBACK_URL": "wss://" + f.file.domain, "BACKEND_FALLBACK_ADDRESSES": strings.Join(append(near, far...), ",")})
+}
+
+func withoutFallback(env envFile) envFile {
+	return env.with(variables{"BACKEND_FALLBACK_URL": "", "BACKEND_FALLBACK_ADDRESSES": ""})
 }
 
 // acceptsFallback reports whether the host's node accepts backends on port 443, with a certificate for the domain.

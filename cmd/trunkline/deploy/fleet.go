@@ -57,7 +57,7 @@ func (f *fleet) skipUnreachable(errs []error) (others []error) {
 	var reachable []*host
 	for i, h := range f.hosts {
 		if errors.Is(errs[i], errDisconnected) {
-			f.say("Warning: skipping %v. It keeps its release, so deploy again as soon as it is back.", errs[i])
+			f.say("Warning: skipping %v. It keeps its release, so repeat the rollback as soon as it is back.", errs[i])
 		} else {
 			reachable, others = append(reachable, h), append(others, errs[i])
 		}

@@ -136,12 +136,13 @@ func (r *releases) rollBack() error {
 	if r.source == nil {
 		return errors.New("the hosts have no release yet")
 	}
+	wasMissed := r.hasMissedRollback()
 	if err := r.catchUp(); err != nil {
 		return err
 	}
 
-	// A rollback that was interrupted after it published must not go back a second time.
-	if r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
+	// A rollback that was interrupted after it published, or that skipped a host, must not go back a second time.
+	if wasMissed || r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
 		return r.switchTo(r.live)
 	}
 	for _, earlier := range slices.Backward(r.source.releases) {
@@ -153,6 +154,11 @@ func (r *releases) rollBack() error {
 		}
 	}
 	return errors.New("there is no earlier release")
+}
+
+// hasMissedRollback reports whether a host still serves a release that the others have rolled back.
+func (r *releases) hasMissedRollback() bool {
+	return r.lagging().first(func(h *host) bool { return h.live > r.live }) != nil
 }
 
 func (r *releases) hasUnfinishedRelease() bool {

@@ -41,3 +41,15 @@ func TestBackendIsListedByTheHostThatRunsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestRollbackFinishesOnAHostThatItHadSkipped(t *testing.T) {
+	for live, want := range map[string]bool{"20270103-000000": true, "20270101-000000": false} { // the latter has missed a deploy
+		current, returned := hostAt("192.0.2.1", ""), hostAt("192.0.2.2", "")
+		current.live, current.serial, returned.live, returned.serial = "20270102-000000", 4, live, 3
+		f := fleetOf(current, returned)
+		f.reference = current
+		if got := newReleases(f, Config{}).hasMissedRollback(); got != want {
+			t.Errorf("with %s live on the host: got %v", live, got)
+		}
+	}
+}

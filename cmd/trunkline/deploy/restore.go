@@ -90,6 +90,9 @@ func (r *restoration) check(ctx context.Context, backup string) error {
 		}
 		return fmt.Errorf("check the backup: %w", err)
 	}
+	if err := r.build.checkSupports(r.env.database); err != nil {
+		return fmt.Errorf("check the backup's release: %w; choose a newer backup, or name only the primary in 'database' or DATABASE_URL", err)
+	}
 	if err := r.checkDatabase(); err != nil {
 		return fmt.Errorf("check DATABASE_URL: %w", err)
 	}
@@ -214,7 +217,7 @@ func (r *restoration) chooseVariables() {
 	if given != "" && given != secret {
 		r.fleet.say("Warning: the restored game has another APP_SECRET than %s. Remove that line before the next deploy.", r.env.path)
 	}
-	r.env.base, r.env.variables["APP_SECRET"] = r.saved.env, secret
+	r.env.base, r.env.variables["APP_SECRET"] = withoutFallback(r.saved.env), secret // a drill must not reach the backup's cluster
 }
 
 func (r *restoration) apply(ctx context.Context) error {
