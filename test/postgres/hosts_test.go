@@ -154,7 +154,7 @@ func (p pair) compare(t *testing.T, names *strings.Replacer, cases []hostCase) {
 			cmd.Env = append(strings.Fields(names.Replace(c.env)), "DATABASE_URL="+address, "HOME="+t.TempDir())
 			out, err := cmd.CombinedOutput()
 			got := "primary"
-			if strings.Contains(string(out), "in a read-only transaction") {
+			if strings.Contains(string(out), "in a read-only transaction") || strings.Contains(string(out), "(SQLSTATE 25001)") { // the CLI's first read
 				got = "standby"
 			} else if err != nil {
 				got = "error"

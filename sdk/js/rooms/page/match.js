@@ -30,7 +30,7 @@ async function search(matchmaker, join) {
   /** @type {string[]} */
   const refused = [];
   try {
-    for (let id = await matchmaker.joined, refusals = 0; ; id = await matchmaker.find(refused)) {
+    for (let id = await matchmaker.joined ?? await matchmaker.find([]), refusals = 0; ; id = await matchmaker.find(refused)) {
       const room = join(id);
       try {
         await admission(room);

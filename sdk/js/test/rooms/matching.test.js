@@ -57,6 +57,14 @@ test("a player gets another room if one is broken, and an error if all are", asy
   await assert.rejects(client.table.match(), /join-failed/);
 });
 
+test("an outdated client reserves no seat, and does not hinder its user's other tab", async (t) => {
+  const { game, match } = await open(t);
+  await assert.rejects(game.as("early", { version: 2 }).table.match(), { code: "outdated" });
+  await assert.rejects(game.as("c", { version: 2 })["table-match"]().joined, { code: "outdated" });
+  const rooms = [await match("a"), await match("b"), await match("c")];
+  assert.deepEqual(rooms[2].state.online, ["a", "b", "c"]);
+});
+
 test("reservations do not keep a room listed that never reports", async (t) => {
   const { game } = await open(t), now = Date.now, ids = [];
   let elapsed = 0;

@@ -4,7 +4,8 @@
 import { randomBytes } from "node:crypto";
 import { KEY, matchID } from "../../shared/matching.js";
 import { call } from "../call.js";
-import { caller } from "../caller.js";
+import { caller, clientVersion } from "../caller.js";
+import { currentRun } from "../host/run.js";
 import { Room, refuse } from "../room.js";
 /** @import { StandardSchemaV1 } from "@standard-schema/spec" */
 /** @import { RoomClass } from "../../shared/types.js" */
@@ -60,6 +61,8 @@ export const matchmakerFor = (seats, version, oldestClient) => class Matchmaker 
 
   join() {
     if (!KEY.test(this.id)) return refuse("invalid-key");
+    const expected = currentRun()?.caller.version;
+    if (expected && expected !== clientVersion()) return; // an outdated client cannot use a seat, and would keep two players apart
     this.state.answers[keyOf(this.user)] = this.#reserve([]);
   }
 
