@@ -21,7 +21,7 @@ const (
 	backupPage = "operations/backup.md"
 	// retryBackup does what the hourly timer does, and waits for the success.
 	retryBackup = `systemctl start game-backup-retry
-		timeout 120 sh -c 'while [ -e /var/lib/game-backup.unfinished ] || [ "$(systemctl is-active game-backup)" != inactive ]; do sleep 0.2; done' # polls`
+		timeout 120 sh -c 'while [ -e /var/lib/game-backup.unfinished ] || [ "$(systemctl is-active game-backup)" != inactive ]; do sleep 0.2; done'` // polls
 	// The hourly timer would interfere with a test's failed backups.
 	pauseRetries = "systemctl stop game-backup-retry.timer; "
 )
