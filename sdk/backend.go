@@ -155,7 +155,8 @@ func (b *Backend) Run(ctx context.Context) error {
 		b.FinishRequests()
 		stop(nil)
 	})()
-	if b.guard = b.newGuard(stop); b.guard != nil {
+	b.guard = b.newGuard(stop)
+	if b.guard != nil {
 		defer b.guard.Leave()
 	}
 

@@ -49,7 +49,8 @@ func bucketAt(address string) (b bucket, ok bool) {
 	}
 	server := strings.ToLower(u.Host)
 	b.name = strings.Trim(u.Path, "/")
-	if b.isPathStyle = b.name != ""; !b.isPathStyle {
+	b.isPathStyle = b.name != ""
+	if !b.isPathStyle {
 		b.name, server, _ = strings.Cut(server, ".")
 		if net.ParseIP(u.Hostname()) != nil || !strings.Contains(server, ".") || b.name == "s3" {
 			return b, false

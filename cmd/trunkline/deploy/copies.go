@@ -121,7 +121,8 @@ func planCopies(f *fleet) (*copies, error) {
 		return nil, fmt.Errorf("%s has no 'database', but Patroni runs the database on %s; restore that line, "+
 			"or name only the primary in it to keep a single copy", f.file.path, existing)
 	case existing != nil:
-		if c.origin = holders.first(func(h *host) bool { return h.database.isCopy }); c.origin == nil {
+		c.origin = holders.first(func(h *host) bool { return h.database.isCopy })
+		if c.origin == nil {
 			return nil, fmt.Errorf("no host in 'database' has the saved rooms; add %s to it in %s", existing, f.file.path)
 		}
 	case len(holders.hosts) < 2 || len(f.hosts) < voterCount:

@@ -34,7 +34,8 @@ type processSettings struct {
 }
 
 func parseProcesses(count, memory *yaml.Node) (s processSettings, err error) {
-	if s.isAuto = strings.EqualFold(scalar(count), "auto"); !s.isAuto && !isEmpty(count) {
+	s.isAuto = strings.EqualFold(scalar(count), "auto")
+	if !s.isAuto && !isEmpty(count) {
 		if s.count, err = strconv.Atoi(scalar(count)); err != nil || s.count < 1 || s.count > maxProcesses {
 			return s, errorAt(count, "set processes to auto, or to the number of backend processes on each host, from 1 to %d", maxProcesses)
 		}

@@ -111,7 +111,8 @@ func (r *restoration) locate(backup string) (available catalog, err error) {
 		available = newCatalog(r.fleet.hosts, strings.FieldsFunc(out, func(r rune) bool { return r == '\n' }))
 	}
 
-	if r.isGuarded = name == ""; r.isGuarded {
+	r.isGuarded = name == ""
+	if r.isGuarded {
 		if err := r.fleet.checkRoomsAreLost(); err != nil {
 			return nil, available.suggest(err)
 		}
