@@ -42,6 +42,7 @@ func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 	game.list("", "fra")
 	w.publishRecords(game.isRejected("deploy", serverName+" has no A or AAAA record yet", "80/tcp 443/tcp 443/udp"))
 	game.runsTests = true
+	game.write("deploy.env", "REMOVED=1\nKEPT=1")
 	game.succeeds("deploy", "Running the tests", "keeps daily backups", "Play at "+gameURL)
 	game.runsTests = false
 	first := w.liveRelease()
@@ -58,7 +59,12 @@ func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 	game.isRejected("deploy", w.address("syd")+" (line 6): the SSH connection failed")
 	w.boot("syd")
 	w.publishRecords(game.isRejected("deploy", zone+" has no NS records yet", "53/udp", "7947/tcp 7432/tcp", "single point of failure"))
-	game.succeeds("deploy", "Rolling out")
+	game.write("deploy.env", "REMOVED=")
+	game.succeeds("deploy", "Removing the variable REMOVED", "Rolling out")
+	const running = `for pid in $(systemctl show --value -p MainPID 'game@*'); do grep -szE '^(REMOVED|KEPT)=' /proc/$pid/environ || true; done | sort -zu | xargs -0`
+	if got := w.servers["fra"].run(running); got != "KEPT=1" {
+		t.Errorf("the new backends have the variables %q", got)
+	}
 	if w.liveRelease() == first {
 		t.Error("the web client for the zone was not released")
 	}

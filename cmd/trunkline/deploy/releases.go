@@ -111,7 +111,7 @@ func (r *releases) release(b build, wanted map[*host]envFile) error {
 		if err := h.install(name, b, "pending", layoutOf(h)); err != nil || h.env == envOf(h) {
 			return err
 		}
-		return h.call("write_file", "/etc/game/"+name+".env", "600", string(envOf(h)))
+		return h.call(append([]string{"stage_variables", name, string(envOf(h))}, h.env.namesMissingFrom(envOf(h))...)...)
 	})
 	if err != nil {
 		return err

@@ -123,6 +123,11 @@ func (e envFile) names() (names []string) {
 	return names
 }
 
+func (e envFile) namesMissingFrom(other envFile) []string {
+	kept := other.names()
+	return slices.DeleteFunc(e.names(), func(name string) bool { return slices.Contains(kept, name) })
+}
+
 // reportChanges names the variables that differ, without their values.
 func reportChanges(say progress, before, after envFile) {
 	names := slices.Concat(before.names(), after.names())

@@ -114,7 +114,7 @@ publish() {
     [ ! -d "$assets" ] || cp -rlf "$assets" "$new/page"
   done
   cp -rlf "$new/web/." "$new/page"
-  [ ! -e "/etc/game/$new.env" ] || mv "/etc/game/$new.env" /etc/game.env
+  adopt_variables "$new"
   enable_backend "$new"
   rm -f "$new/pending"
   ln -sfn "releases/$new/page" ../page.new
