@@ -51,9 +51,11 @@ func pack(dist string) (build, error) {
 	return build{archive.Bytes(), fmt.Sprintf("%x", digest.Sum(nil))}, nil
 }
 
-// checkSupports fails if the database has several hosts, and the build has an SDK that would exit on such a URL.
+// failoverMarker is a string in sdk/js/backend/store/postgres-failover.js, which a bundler keeps only if the game calls openPostgresPool.
+const failoverMarker = "no longer matches target_session_attrs="
+
+// checkSupports fails if the database has several hosts, and the backend would exit on such a URL, as the pg driver does by itself.
 func (b build) checkSupports(d *database) error {
-	const oldSDKsError = "the pg driver supports only one host"
 	if len(endpointsOf(d.url)) == 1 {
 		return nil
 	}
@@ -62,8 +64,8 @@ func (b build) checkSupports(d *database) error {
 		return err
 	}
 	text, err := io.ReadAll(files)
-	if bytes.Contains(text, []byte(oldSDKsError)) {
-		return errors.New("its SDK is 0.7.0 or older, and cannot use a database with several hosts")
+	if err == nil && !bytes.Contains(text, []byte(failoverMarker)) {
+		return errors.New("to use a database with several hosts, the backend must call openPostgresPool from an SDK newer than 0.7.0")
 	}
 	return err
 }

@@ -34,20 +34,20 @@ func TestDigestDependsOnlyOnTheContent(t *testing.T) {
 	}
 }
 
-func TestOldSDKIsRejectedForADatabaseWithSeveralHosts(t *testing.T) {
+func TestOnlyTodaysPoolIsAcceptedForADatabaseWithSeveralHosts(t *testing.T) {
 	one, two := ownDatabase(hostAt("192.0.2.1", "")), ownDatabase(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", ""))
-	current, err := os.ReadFile("../../../sdk/js/backend/store/postgres-url.js")
+	current, err := os.ReadFile("../../../sdk/js/backend/store/postgres-failover.js")
 	if err != nil {
 		t.Fatal(err)
 	}
 	const released = `throw invalid("the pg driver supports only one host, so use a name that points to the primary");`
-	for _, code := range []string{string(current), released} {
+	for _, code := range []string{string(current), released, "new pg.Pool({ connectionString })"} {
 		dist := t.TempDir()
 		if err := os.CopyFS(dist, fstest.MapFS{"server/main.js": {Data: []byte(code)}, "web/index.html": {}}); err != nil {
 			t.Fatal(err)
 		}
 		b, err := pack(dist)
-		if err != nil || b.checkSupports(one) != nil || (b.checkSupports(two) != nil) != (code == released) {
+		if err != nil || b.checkSupports(one) != nil || (b.checkSupports(two) != nil) != (code != string(current)) {
 			t.Errorf("%.20q: got %v, %v and %v", code, err, b.checkSupports(one), b.checkSupports(two))
 		}
 	}

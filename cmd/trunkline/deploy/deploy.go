@@ -83,7 +83,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	return withFleet(ctx, cfg, f, true, func(ctx context.Context, hosts *fleet) error {
+	return withFleet(ctx, cfg, f, allHosts, func(ctx context.Context, hosts *fleet) error {
 		if err := checkAndTest(ctx, cfg, hosts, env.variables); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
@@ -99,7 +99,7 @@ func Run(ctx context.Context, cfg Config) error {
 // so that they cannot delay a rollback. The hosts may change meanwhile, so the caller must check them again.
 func checkAndTest(ctx context.Context, cfg Config, hosts *fleet, production variables) error {
 	if cfg.SkipTests {
-		return testGame(ctx, cfg, production) // only says so
+		return testGame(ctx, cfg, production) // prints that the tests are skipped
 	}
 	env, err := readEnvironment(cfg)
 	if err != nil {
@@ -124,8 +124,7 @@ func Rollback(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	// It does not wait for the locks, because after another rollback it would go back one release too far.
-	return withFleet(ctx, cfg, f, false, func(_ context.Context, hosts *fleet) error {
+	return withFleet(ctx, cfg, f, reachableHosts, func(_ context.Context, hosts *fleet) error {
 		if err := hosts.checkNotRestoring(); err != nil {
 			return err
 		}
@@ -138,14 +137,14 @@ func Rollback(ctx context.Context, cfg Config) error {
 	})
 }
 
-// withFleet runs work while it holds the locks of all hosts. Unless mayWait is set, it waits neither for a lock nor for a host that is down.
-func withFleet(ctx context.Context, cfg Config, f *file, mayWait bool, work func(context.Context, *fleet) error) error {
+// withFleet runs work while it holds the hosts' locks.
+func withFleet(ctx context.Context, cfg Config, f *file, a access, work func(context.Context, *fleet) error) error {
 	sessions, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hosts := &fleet{file: f, say: cfg.progress()}
 	defer hosts.close()
 
-	err := hosts.connect(sessions, mayWait)
+	err := hosts.connect(sessions, a)
 	if err != nil {
 		err = fmt.Errorf("%w\nNothing was changed", err)
 	} else {
@@ -194,7 +193,7 @@ func (d *deployment) check(ctx context.Context) (err error) {
 		return err
 	}
 	if err := d.build.checkSupports(d.env.database); err != nil {
-		return fmt.Errorf("check the build: %w; upgrade the project's @trunkline packages", err)
+		return fmt.Errorf("check the build: %w", err)
 	}
 	return d.uploadPackage(ctx)
 }

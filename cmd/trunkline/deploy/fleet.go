@@ -23,8 +23,17 @@ type fleet struct {
 	reference *host
 }
 
+// access says what a command does about hosts that are busy or down.
+type access struct{ waitsForLocks, skipsUnreachable bool }
+
+var (
+	allHosts = access{waitsForLocks: true}
+	// A rollback that waited for another one would go back one release too far.
+	reachableHosts = access{skipsUnreachable: true}
+)
+
 // connect opens a session to each host, inspects them, and names their nodes.
-func (f *fleet) connect(ctx context.Context, mayWait bool) error {
+func (f *fleet) connect(ctx context.Context, a access) error {
 	for _, line := range f.file.hosts {
 		f.hosts = append(f.hosts, &host{hostLine: line})
 	}
@@ -38,9 +47,9 @@ func (f *fleet) connect(ctx context.Context, mayWait bool) error {
 	var errs []error
 	for _, h := range f.hosts { // one at a time, because ssh may prompt
 		f.say("Connecting to %s (%s)", h, h.region)
-		errs = append(errs, h.wrap(h.connect(ctx, mayWait, f.say)))
+		errs = append(errs, h.wrap(h.connect(ctx, a.waitsForLocks, f.say)))
 	}
-	if !mayWait {
+	if a.skipsUnreachable {
 		errs = f.skipUnreachable(errs)
 	}
 	if err := errors.Join(errs...); err != nil {

@@ -28,7 +28,7 @@ func Restore(ctx context.Context, cfg Config, backup string) error {
 		return err
 	}
 	cfg.Force = true
-	return withFleet(ctx, cfg, f, true, func(ctx context.Context, hosts *fleet) error {
+	return withFleet(ctx, cfg, f, allHosts, func(ctx context.Context, hosts *fleet) error {
 		r := restoration{deployment: newDeployment(cfg, hosts, env), keeper: hosts.hosts[0]}
 		r.aside = "game-before-" + time.Now().UTC().Format(releaseNameLayout)
 		if err := r.check(ctx, backup); err != nil {

@@ -38,7 +38,7 @@ export class StoreGuard {
   #backend;
   #log;
   #id = randomBytes(8).toString("hex");
-  /** The backend's stay in its current cluster. @type {{ cluster: string, stop: AbortController, admitted: Promise<void>, ended: Promise<void> } | undefined} */
+  /** The backend's membership of its current cluster. @type {{ cluster: string, stop: AbortController, admitted: Promise<void>, ended: Promise<void> } | undefined} */
   #term;
 
   /** @param {Bucket} bucket @param {"always" | "active" | undefined} mode @param {GuardedBackend} backend @param {Log} log */

@@ -43,7 +43,7 @@ export function openPostgresPool(pg, url, options = {}) {
     for (let idle = pool.idleCount; idle > 0; idle--) connectOnce().then((/** @type {any} */ taken) => taken.release(true), () => {});
   });
 
-  if (connect) {
+  if (connect) { // pool.query calls it too
     pool.connect = (/** @type {((error: unknown, client?: unknown, release?: unknown) => void) | undefined} */ done) =>
       done ? void connect().then((opened) => done(undefined, opened, opened.release), done) : connect();
   }
