@@ -52,6 +52,9 @@ func TestDeployedDatabaseFailsOver(t *testing.T) {
 	g.survive("killing the standby in "+standby, func() { w.kill(standby) })
 	w.revive(standby)
 	g.awaitStandby()
+	if spared, killed := g.ledger.reconnections("syd"), g.ledger.reconnections("fra"); spared > 0 || killed == 0 {
+		t.Errorf("the bots reconnected %d times at a host that never failed, and %d times at one that was killed", spared, killed)
+	}
 	g.ledger.check()
 }
 

@@ -37,9 +37,10 @@ type botGroup struct {
 }
 
 type ledgerResponse struct {
-	PausesMS     map[string]int // by bot
-	Calls, Moves int            // that were acknowledged and checked
-	Problems     []string
+	PausesMS      map[string]int // by bot
+	Reconnections map[string]int // by bot
+	Calls, Moves  int            // that were acknowledged and checked
+	Problems      []string
 }
 
 // addLedger adds the ledger room and the bots to the project. Call it before the deploy.
@@ -117,6 +118,17 @@ func (l *ledger) longestPause() time.Duration {
 	}
 	l.t.Logf("longest waits in ms: %v", pauses)
 	return time.Duration(longest) * time.Millisecond
+}
+
+// reconnections returns how often the bots of a group have lost a connection.
+func (l *ledger) reconnections(group string) (count int) {
+	l.t.Helper()
+	for name, n := range l.send("reconnections", harness.Timeout).Reconnections {
+		if strings.HasPrefix(name, group+"-") {
+			count += n
+		}
+	}
+	return count
 }
 
 // audit returns all problems since the start. It takes about UnloadMS, because the ledger rooms must hibernate so that their state

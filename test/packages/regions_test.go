@@ -40,8 +40,12 @@ func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 	w.boot("fra")
 	game.isRejected("deploy", "deploy.yaml: line 3: set domain")
 	game.list("", "fra")
-	w.publishRecords(game.isRejected("deploy", serverName+" has no A or AAAA record yet", "80/tcp 443/tcp 443/udp"))
 	game.runsTests = true
+	out := game.isRejected("deploy", serverName+" has no A or AAAA record yet", "80/tcp 443/tcp 443/udp")
+	if strings.Contains(out, "Running the tests") {
+		t.Error("the tests ran before the check of the DNS records")
+	}
+	w.publishRecords(out)
 	game.write("deploy.env", "REMOVED=1\nKEPT=1")
 	game.succeeds("deploy", "Running the tests", "keeps daily backups", "Play at "+gameURL)
 	game.runsTests = false

@@ -5,6 +5,7 @@ const RETRY_MS = 1000;
 /** Runs its jobs one at a time, and records waits and problems. A subclass has `call`, which makes one call, and `leave`. */
 export class Bot {
   acknowledged = 0;
+  reconnections = 0;
   problems = new Set();
   #queue = Promise.resolve();
   #longestWait = 0;
@@ -62,9 +63,12 @@ export class Bot {
 
   #currentWait() { return this.#waitingSince === undefined ? 0 : performance.now() - this.#waitingSince; }
 
-  /** Reports it if anything but the bot closes the room. */
+  /** Counts the room's reconnections, and reports it if anything but the bot closes it. */
   watch(kind, room, isExpected = () => false) {
+    let status;
     room.subscribe(() => {
+      if (room.status === "reconnecting" && status === "connected") this.reconnections++;
+      status = room.status;
       if (room.status === "closed" && room.error && !isExpected()) this.report(`closed: ${kind}:${room.id}: ${room.error.message}`);
     });
     return room;

@@ -23,6 +23,7 @@ const commands = {
     return {};
   },
   pauses: () => ({ pausesMs: Object.fromEntries(bots.map((bot) => [bot.name, Math.round(bot.takeLongestWait())])) }),
+  reconnections: () => ({ reconnections: Object.fromEntries(bots.map((bot) => [bot.name, bot.reconnections])) }),
   async audit() {
     const calls = sum(await Promise.all(writers.map((writer) => writer.audit(unloadMs))));
     const problems = bots.flatMap(({ name, problems }) => [...problems].map((problem) => `${name}: ${problem}`));
