@@ -110,7 +110,7 @@ start() {
 	on "$1" "
 		if ! grep -q '^join:' $config; then
 			trunkline config check --config $config >/dev/null
-			${3:+echo '$3' | base64 -d | install -o trunkline -g trunkline -m 600 /dev/stdin $data/cluster.key}
+			${3:+rm -f $data/cluster.key; echo '$3' | base64 -d | install -o trunkline -g trunkline -m 600 /dev/stdin $data/cluster.key}
 			printf '$2' >>$config
 		fi
 		systemctl enable --quiet --now trunkline || ! journalctl -u trunkline -n 10 --no-pager" || fail "$1 does not start. $(remedy "$1")"
