@@ -18,7 +18,7 @@ async function isDeployed() {
   return Boolean(page) && !page.includes(script);
 }
 
-/** Polls for a new build and reloads, until the returned function is called. Use it when the client cannot play on. */
+/** Polls for a new build and reloads, until the returned function is called. Use it when the client cannot continue. */
 export function reloadWhenDeployed() {
   const timer = setInterval(async () => await isDeployed() && location.reload(), 2000);
   return () => clearInterval(timer);
