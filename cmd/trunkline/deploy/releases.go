@@ -156,9 +156,9 @@ func (r *releases) rollBack() error {
 	return errors.New("there is no earlier release")
 }
 
-// hasMissedRollback reports whether a host still serves a release that the others have rolled back.
+// hasMissedRollback reports whether a host has missed a publication although its release is not older than the live one.
 func (r *releases) hasMissedRollback() bool {
-	return r.lagging().first(func(h *host) bool { return h.live > r.live }) != nil
+	return r.lagging().first(func(h *host) bool { return h.live >= r.live }) != nil
 }
 
 func (r *releases) hasUnfinishedRelease() bool {

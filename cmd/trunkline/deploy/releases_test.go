@@ -43,7 +43,11 @@ func TestBackendIsListedByTheHostThatRunsIt(t *testing.T) {
 }
 
 func TestRollbackFinishesOnAHostThatItHadSkipped(t *testing.T) {
-	for live, want := range map[string]bool{"20270103-000000": true, "20270101-000000": false} { // the latter has missed a deploy
+	for live, want := range map[string]bool{
+		"20270103-000000": true,
+		"20270102-000000": true,  // it has missed both a deploy and its rollback
+		"20270101-000000": false, // it has missed a deploy
+	} {
 		current, returned := hostAt("192.0.2.1", ""), hostAt("192.0.2.2", "")
 		current.live, current.serial, returned.live, returned.serial = "20270102-000000", 4, live, 3
 		f := fleetOf(current, returned)
