@@ -25,11 +25,11 @@ export const TARGETS = {
 const hasTimedOut = (error) => /^(timeout expired|Query read timeout)$/.test(error.message);
 
 /**
- * Reports whether the next host may be tried: after a network error, or while the server starts or stops. As in libpq, a failed login or
- * TLS handshake ends the search.
+ * Reports whether the next host may be tried: after a network error, while the server starts or stops, or if a pooler has lost it. As in
+ * libpq, a failed login or TLS handshake ends the search.
  * @param {any} error
  */
-const isUnavailable = (error) => /^(57P0|E(?!RR))/.test(error.code) || hasTimedOut(error) || /^Connection terminated/.test(error.message);
+const isUnavailable = (error) => /^(08|57P0|E(?!RR))/.test(error.code) || hasTimedOut(error) || /^Connection terminated/.test(error.message);
 
 /** One of the URL's hosts, with the result of its last probe. */
 export class Host {

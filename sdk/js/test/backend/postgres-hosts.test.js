@@ -52,7 +52,7 @@ test("a search that waits for a dead host notices a promotion", async () => {
 
 test("only an unavailable host is skipped", async () => {
   const searchAfter = async (code) => (await search(selectorOf("any", [failing(code), { ms: 0, session: primary }])))[0];
-  for (const code of ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "57P03"]) assert.equal(await searchAfter(code), "h2");
+  for (const code of ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "57P03", "08P01"]) assert.equal(await searchAfter(code), "h2");
   for (const code of ["28P01", "3D000", "53300", "ERR_TLS_CERT_ALTNAME_INVALID"]) assert.equal(await searchAfter(code), `h1: failed with ${code}`);
 });
 
