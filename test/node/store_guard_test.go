@@ -93,7 +93,35 @@ func TestClusterThatReplacesADeadOneTakesItsStore(t *testing.T) {
 
 		successor := a.otherCluster()
 		successor.start("one", a.dir)
+		time.Sleep(5 * time.Minute) // the old backend keeps its claim this long
 		successor.expectFired(3)
+	})
+}
+
+func TestOutageOfTheNodesAdmitsNoOtherCluster(t *testing.T) {
+	testScan(t, 1, func(a *scanApp) {
+		a.start("one", a.dir)
+		a.awaitScan("one", scanOf(0, 0))
+		a.seed(3, 1, time.Now().Add(time.Hour))
+		a.nodes[0].Kill()
+		time.Sleep(20 * time.Second) // the lease expires
+		restart := time.AfterFunc(30*time.Second, func() { a.nodes[0].Start() })
+		defer restart.Stop()
+		a.otherCluster().expectStoreInUse(a)
+	})
+}
+
+func TestClaimOfADeadIntruderDoesNotAdmitItsClusterAgain(t *testing.T) {
+	testScan(t, 1, func(a *scanApp) {
+		a.start("one", a.dir)
+		a.awaitScan("one", scanOf(0, 0))
+		staging := a.otherCluster()
+		dead := claims.Claim{Cluster: staging.nodes[0].ClusterStatus().Incarnation, Backend: "0123456789abcdef"}
+		harness.Check(a.t, dead.Write(a.t.Context(), a.dir, false))
+
+		a.start("two", a.dir)
+		time.Sleep(2 * claims.ProbeTime) // the new backend probes the claim
+		staging.expectStoreInUse(a)
 	})
 }
 

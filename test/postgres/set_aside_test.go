@@ -38,8 +38,8 @@ func TestSetAsideMovesOneStoreAndOverwritesNone(t *testing.T) {
 	}
 
 	chess, claim := store.Postgres{DB: openDB(t, server.URL), Prefix: "chess"}, claims.Claim{Cluster: strings.Repeat("a", 32), Backend: strings.Repeat("1", 16)}
-	harness.Check(t, claim.Write(t.Context(), chess))
-	stopBackend := harness.RunEvery(t, 100*time.Millisecond, func(int) { _ = claim.Write(t.Context(), chess) })
+	harness.Check(t, claim.Write(t.Context(), chess, false))
+	stopBackend := harness.RunEvery(t, 100*time.Millisecond, func(int) { _ = claim.Write(t.Context(), chess, false) })
 	expect("set-aside --prefix chess --to-prefix old", "serves the cluster aaaaaaaaaaaa.*status 1")
 	stopBackend() // its claim stays, as after a crash
 

@@ -18,10 +18,12 @@ const (
 	// RespondInterval is how often a backend looks for a probe.
 	RespondInterval = time.Second
 	// ProbeTime is how long Probe waits for a response.
-	ProbeTime = 3 * time.Second
+	ProbeTime = 10 * time.Second
 
 	probeStep = 100 * time.Millisecond
 	folder    = "store"
+	// detached is the response of a holder that has lost its cluster.
+	detached = "detached\n"
 )
 
 var claimPattern = regexp.MustCompile(`^claim-([0-9a-f]{32})-([0-9a-f]{16})$`)
@@ -50,11 +52,15 @@ func List(ctx context.Context, bucket store.Bucket) (found []Claim, err error) {
 }
 
 // Write writes the claim for this process, which also responds to a probe.
-func (c Claim) Write(ctx context.Context, bucket store.Bucket) error {
+func (c Claim) Write(ctx context.Context, bucket store.Bucket, isDetached bool) error {
 	if err := ignore(fs.ErrExist, bucket.Create(ctx, folder, c.claimFile(), thisProcess().encode())); err != nil {
 		return err
 	}
-	return ignore(fs.ErrExist, bucket.Create(ctx, folder, c.aliveFile(), []byte("alive\n")))
+	response := "alive\n"
+	if isDetached {
+		response = detached
+	}
+	return ignore(fs.ErrExist, bucket.Create(ctx, folder, c.aliveFile(), []byte(response)))
 }
 
 // IsProbed reports whether the claim must be written again. It returns false if the store fails.
@@ -84,6 +90,7 @@ type Held struct {
 // Outcome is the result of Probe.
 type Outcome struct {
 	Live         *Held  // the first holder that has responded, or nil
+	IsDetached   bool   // that holder has lost its cluster
 	Unresponsive []Held // if none has: those that have not provably stopped
 }
 
@@ -128,7 +135,14 @@ func awaitResponse(ctx context.Context, bucket store.Bucket, waiting []Held) (Ou
 		}
 
 		if i := slices.IndexFunc(waiting, func(h Held) bool { return slices.Contains(files, h.aliveFile()) }); i >= 0 {
-			return Outcome{Live: &waiting[i]}, nil
+			response, err := bucket.Read(ctx, folder, waiting[i].aliveFile())
+			if errors.Is(err, fs.ErrNotExist) { // another prober has deleted it again
+				waited = 0
+				continue
+			} else if err != nil {
+				return Outcome{}, err
+			}
+			return Outcome{Live: &waiting[i], IsDetached: string(response) == detached}, nil
 		}
 		waiting = slices.DeleteFunc(waiting, func(h Held) bool { return !slices.Contains(files, h.claimFile()) })
 		waited += min(time.Since(start), ProbeTime/10)

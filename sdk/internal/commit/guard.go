@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
@@ -22,6 +23,8 @@ import (
 const (
 	// releaseTime is how long a backend waits for the removal of its claim.
 	releaseTime = time.Second
+	// detachedTime is how long a backend keeps its claim without a lease, so that an outage of its nodes does not admit another cluster.
+	detachedTime = 5 * time.Minute
 	// sweptClaims is the number of its own cluster's claims that a starting backend probes, so that those of crashed backends do not pile up.
 	sweptClaims = 4
 )
@@ -49,7 +52,7 @@ type Guard struct {
 	id      string
 	storeID wire.StoreID
 
-	// These fields describe the backend's stay in its current cluster.
+	// These fields describe the backend's membership of its current cluster.
 	cluster wire.Incarnation
 	stop    context.CancelFunc
 	ended   chan struct{}
@@ -139,13 +142,14 @@ func (m *StoreMonitor) awaitAdmission(ctx context.Context) error {
 // admit waits until no other cluster has a claim, and returns the claims of the backend's own cluster. One of those admits the backend
 // immediately, so that an intruder cannot keep a cluster from restarting its backends.
 func (g *Guard) admit(ctx context.Context, own claims.Claim) ([]claims.Claim, error) {
+	var warnOfWait sync.Once
 	for hasWarned := false; ctx.Err() == nil; {
 		siblings, foreign, err := g.list(ctx, own)
 		if err == nil && (len(siblings) > 0 || len(foreign) == 0) {
 			return siblings, nil
 		}
 		if err == nil {
-			err = g.displace(ctx, own, foreign)
+			err = g.displace(ctx, own, foreign, &warnOfWait)
 		}
 
 		if errors.Is(err, ErrStoreInUse) {
@@ -174,15 +178,20 @@ func (g *Guard) list(ctx context.Context, own claims.Claim) (siblings, foreign [
 	return siblings, foreign, err
 }
 
-// displace removes other clusters' claims, or fails with ErrStoreInUse if one of their holders responds.
-func (g *Guard) displace(ctx context.Context, own claims.Claim, foreign []claims.Claim) error {
+// displace removes other clusters' claims, or fails with ErrStoreInUse if one of their holders responds and has its cluster.
+func (g *Guard) displace(ctx context.Context, own claims.Claim, foreign []claims.Claim, warnOfWait *sync.Once) error {
 	outcome, err := claims.Probe(ctx, g.bucket, foreign)
-	if live := outcome.Live; live != nil {
+	switch live := outcome.Live; {
+	case outcome.IsDetached:
+		warnOfWait.Do(func() {
+			g.log.Warn("a backend that uses the store has lost its cluster, so rooms wait for it to reconnect; if this cluster replaces that one, stop that backend",
+				"host", live.Host, "other", live.ShortCluster(), "limit", detachedTime)
+		})
+	case live != nil:
 		return fmt.Errorf("%w: a backend on the host %q serves the cluster %s, and this backend's cluster is %s. "+
 			"This backend has stopped, so that it does not damage that cluster's rooms. Give it a store of its own. "+
 			"If this cluster replaces the other one, stop the other one's backends first", ErrStoreInUse, live.Host, live.ShortCluster(), own.ShortCluster())
-	}
-	if len(outcome.Unresponsive) > 0 {
+	case len(outcome.Unresponsive) > 0:
 		g.log.Warn("another cluster has used the store and does not respond, so this cluster takes it over", "other", outcome.Unresponsive[0].ShortCluster())
 	}
 	return err
@@ -196,14 +205,20 @@ func (g *Guard) keep(ctx context.Context, own claims.Claim, siblings []claims.Cl
 	}
 
 	var mayExist, isWritten bool
+	var watching sync.Mutex
 	for unleased := time.Duration(0); ; {
-		if unleased >= claims.ProbeTime && mayExist { // the cluster may be gone
+		if unleased >= detachedTime && mayExist { // the cluster may be gone
 			isWritten = false
 			mayExist = own.Remove(ctx, g.bucket) != nil
-		} else if unleased == 0 && (!isWritten || g.Responds() && own.IsProbed(ctx, g.bucket)) && g.hasOwnStore(ctx) {
+		} else if unleased < detachedTime && (!isWritten || (g.Responds() || unleased > 0) && own.IsProbed(ctx, g.bucket)) && g.hasOwnStore(ctx) {
 			mayExist = true
-			isWritten = own.Write(ctx, g.bucket) == nil
-			g.reportIntruder(ctx, own)
+			isWritten = own.Write(ctx, g.bucket, unleased > 0) == nil
+			if watching.TryLock() {
+				go func() {
+					defer watching.Unlock()
+					g.watchIntruder(ctx, own)
+				}()
+			}
 		}
 
 		if !chans.Sleep(ctx, claims.RespondInterval) {
@@ -228,9 +243,19 @@ func (g *Guard) hasOwnStore(ctx context.Context) bool {
 	return err == nil && wire.StoreID(id) == g.storeID
 }
 
-func (g *Guard) reportIntruder(ctx context.Context, own claims.Claim) {
-	if _, foreign, _ := g.list(ctx, own); len(foreign) > 0 {
-		g.log.Error("another cluster has claimed the store too, and may take rooms from this one; stop the backends of one of them. "+
-			"Their hosts are named in the files store/claim-*", "other", foreign[0].ShortCluster(), "own", own.ShortCluster())
+// watchIntruder reports another cluster's claims, and probes them until they are gone. Those of dead backends would admit that cluster again.
+func (g *Guard) watchIntruder(ctx context.Context, own claims.Claim) {
+	for hasReported := false; ; hasReported = true {
+		_, foreign, _ := g.list(ctx, own)
+		if len(foreign) == 0 {
+			return
+		}
+		if !hasReported {
+			g.log.Error("another cluster has claimed the store too, and may take rooms from this one; stop the backends of one of them. "+
+				"Their hosts are named in the files store/claim-*", "other", foreign[0].ShortCluster(), "own", own.ShortCluster())
+		}
+		if _, err := claims.Probe(ctx, g.bucket, foreign); err != nil {
+			return
+		}
 	}
 }

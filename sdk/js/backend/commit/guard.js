@@ -4,7 +4,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { HangError } from "./health.js";
 import { waitAtMost } from "../network/nodes.js";
 import { IS_DIRECTORY } from "../store/buckets.js";
-import { PROBE_MS, RESPOND_INTERVAL_MS, isProbed, listClaims, probe, removeClaim, writeClaim } from "../store/claims.js";
+import { RESPOND_INTERVAL_MS, isProbed, listClaims, probe, removeClaim, writeClaim } from "../store/claims.js";
 import { ID_FOLDER, ID_NAME } from "../store/store.js";
 /** @import { Log } from "../backend.js" */
 /** @import { Claim } from "../store/claims.js" */
@@ -24,6 +24,8 @@ export const MAKES_NO_CLAIM = Symbol("makesNoClaim");
 const CALL_MS = 10_000;
 /** How long a backend waits for the removal of its claim. */
 const RELEASE_MS = 1000;
+/** How long a backend keeps its claim without a lease, so that an outage of its nodes does not admit another cluster. */
+const DETACHED_MS = 300_000;
 /** The number of its own cluster's claims that a starting backend probes, so that those of crashed backends do not pile up. */
 const SWEPT_CLAIMS = 4;
 
@@ -40,6 +42,7 @@ export class StoreGuard {
   #id = randomBytes(8).toString("hex");
   /** The backend's membership of its current cluster. @type {{ cluster: string, stop: AbortController, admitted: Promise<void>, ended: Promise<void> } | undefined} */
   #term;
+  #isWatchingIntruder = false;
 
   /** @param {Bucket} bucket @param {"always" | "active" | undefined} mode @param {GuardedBackend} backend @param {Log} log */
   constructor(bucket, mode, backend, log) {
@@ -79,7 +82,7 @@ export class StoreGuard {
    * @param {Claim} own @param {AbortSignal} signal
    */
   async #admit(own, signal) {
-    for (let hasWarned = false; ;) {
+    for (let hasWarned = false, isWaiting = false; ;) {
       if (signal.aborted) throw new Error("the backend has left its cluster");
       try {
         const claims = (await listClaims(this.#bucket)).filter(({ backend }) => backend !== own.backend);
@@ -87,8 +90,12 @@ export class StoreGuard {
         if (siblings.length || !claims.length) return siblings;
 
         const { live, unresponsive } = await probe(this.#bucket, claims, signal);
-        if (live) throw new StoreInUseError(this.#explain(own, live));
-        if (unresponsive.length) {
+        if (live && !live.isDetached) throw new StoreInUseError(this.#explain(own, live));
+        if (live && !isWaiting) {
+          isWaiting = true;
+          this.#log.warn(`trunkline: a backend on the host ${JSON.stringify(live.host)} uses ${this.#name} and has lost its cluster, ${short(live)}. `
+            + `Rooms wait up to ${DETACHED_MS / 60_000} minutes for it to reconnect. If this cluster replaces that one, stop that backend`);
+        } else if (unresponsive.length) {
           this.#log.warn(`trunkline: the cluster ${short(unresponsive[0])} has used ${this.#name} and does not respond, so this cluster takes it over`);
         }
       } catch (error) {
@@ -119,15 +126,15 @@ export class StoreGuard {
 
     for (let unleasedMs = 0; !signal.aborted; unleasedMs = this.#backend.hasLease() ? 0 : unleasedMs + RESPOND_INTERVAL_MS) {
       try {
-        if (unleasedMs >= PROBE_MS && mayExist) { // the cluster may be gone
+        if (unleasedMs >= DETACHED_MS && mayExist) { // the cluster may be gone
           isWritten = false;
           await removeClaim(bucket, claim);
           mayExist = false;
-        } else if (!unleasedMs && (!isWritten || await this.#mustRespond(claim)) && await this.#hasOwnStore()) {
+        } else if (unleasedMs < DETACHED_MS && (!isWritten || await this.#mustRespond(claim, unleasedMs > 0)) && await this.#hasOwnStore()) {
           mayExist = true;
-          await writeClaim(bucket, claim);
+          await writeClaim(bucket, claim, unleasedMs > 0);
           isWritten = true;
-          await this.#reportIntruder(claim);
+          void this.#watchIntruder(claim, signal).catch(() => {});
         }
       } catch {
         // the next round retries
@@ -137,9 +144,9 @@ export class StoreGuard {
     if (mayExist) await removeClaim(bucket, claim).catch(() => {});
   }
 
-  /** @param {Claim} claim */
-  async #mustRespond(claim) {
-    return (this.#whileIdle || this.#backend.hasRooms()) && isProbed(this.#bucket, claim);
+  /** A detached backend has evicted its rooms, so it only looks idle. @param {Claim} claim @param {boolean} isDetached */
+  async #mustRespond(claim, isDetached) {
+    return (this.#whileIdle || this.#backend.hasRooms() || isDetached) && isProbed(this.#bucket, claim);
   }
 
   /** A claim in the empty directory below a lost mount would make that look like a used store. */
@@ -147,12 +154,26 @@ export class StoreGuard {
     return parseInt(String(await this.#bucket.read(ID_FOLDER, ID_NAME)), 16) === this.#backend.storeID();
   }
 
-  /** @param {Claim} own */
-  async #reportIntruder(own) {
-    const other = (await listClaims(this.#bucket)).find(({ cluster, backend }) => cluster !== own.cluster && backend !== own.backend);
-    if (!other) return;
-    this.#log.error(`trunkline: the cluster ${short(other)} has claimed ${this.#name} too, and may take rooms from this cluster, ${short(own)}; `
-      + "stop the backends of one of them. Their hosts are named in the files store/claim-*");
+  /**
+   * Reports another cluster's claims, and probes them until they are gone. Those of dead backends would admit that cluster again.
+   * @param {Claim} own @param {AbortSignal} signal
+   */
+  async #watchIntruder(own, signal) {
+    if (this.#isWatchingIntruder) return;
+    this.#isWatchingIntruder = true;
+    try {
+      for (let hasReported = false; ; hasReported = true) {
+        const others = (await listClaims(this.#bucket)).filter(({ cluster, backend }) => cluster !== own.cluster && backend !== own.backend);
+        if (!others.length) return;
+        if (!hasReported) {
+          this.#log.error(`trunkline: the cluster ${short(others[0])} has claimed ${this.#name} too, and may take rooms from this cluster, `
+            + `${short(own)}; stop the backends of one of them. Their hosts are named in the files store/claim-*`);
+        }
+        await probe(this.#bucket, others, signal);
+      }
+    } finally {
+      this.#isWatchingIntruder = false;
+    }
   }
 
   /** @param {Claim[]} siblings @param {AbortSignal} signal */

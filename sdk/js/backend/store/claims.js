@@ -10,8 +10,10 @@ import { ID_FOLDER } from "./store.js";
 /** @typedef {{ host?: unknown, pid?: unknown, machine?: unknown }} Holder the content of a claim's file */
 
 /** How often a backend looks for a probe, and how long a prober waits for the response. */
-export const RESPOND_INTERVAL_MS = 1000, PROBE_MS = 3000;
+export const RESPOND_INTERVAL_MS = 1000, PROBE_MS = 10_000;
 const PROBE_STEP_MS = 100;
+/** The response of a holder that has lost its cluster. */
+const DETACHED = "detached\n";
 
 /** @param {Claim} claim */
 const claimFile = ({ cluster, backend }) => `claim-${cluster}-${backend}`;
@@ -26,10 +28,10 @@ export async function listClaims(bucket) {
   });
 }
 
-/** Writes a claim for this process, which also responds to a probe. @param {Bucket} bucket @param {Claim} claim */
-export async function writeClaim(bucket, claim) {
+/** Writes a claim for this process, which also responds to a probe. @param {Bucket} bucket @param {Claim} claim @param {boolean} isDetached */
+export async function writeClaim(bucket, claim, isDetached) {
   await bucket.create(ID_FOLDER, claimFile(claim), Buffer.from(`${JSON.stringify({ host: hostname(), pid: process.pid, machine: machine() })}\n`));
-  await bucket.create(ID_FOLDER, aliveFile(claim), Buffer.from("alive\n"));
+  await bucket.create(ID_FOLDER, aliveFile(claim), Buffer.from(isDetached ? DETACHED : "alive\n"));
 }
 
 /** Reports whether a claim must be written again. @param {Bucket} bucket @param {Claim} claim */
@@ -45,7 +47,7 @@ export async function removeClaim(bucket, claim) {
  * Asks the holders of some claims for a sign of life. `live` is the first that responds. If none does, the claims are removed, and
  * `unresponsive` has those whose holder has not provably stopped.
  * @param {Bucket} bucket @param {Claim[]} claims @param {AbortSignal} signal
- * @returns {Promise<{ live?: Claim & { host: string }, unresponsive: Claim[] }>}
+ * @returns {Promise<{ live?: Claim & { host: string, isDetached: boolean }, unresponsive: Claim[] }>}
  */
 export async function probe(bucket, claims, signal) {
   const held = await Promise.all(claims.map(async (claim) => ({ ...claim, holder: await readHolder(bucket, claim) })));
@@ -59,9 +61,12 @@ export async function probe(bucket, claims, signal) {
     signal.throwIfAborted();
     const files = new Set(await bucket.list(ID_FOLDER));
     const live = waiting.find((claim) => files.has(aliveFile(claim)));
-    if (live) return { live: { ...live, host: String(live.holder.host ?? "").slice(0, 255) }, unresponsive: [] };
+    const response = live && await bucket.read(ID_FOLDER, aliveFile(live)); // another prober may have deleted it again
+    if (live && response) {
+      return { live: { ...live, host: String(live.holder.host ?? "").slice(0, 255), isDetached: Buffer.from(response).toString() === DETACHED }, unresponsive: [] };
+    }
     waiting = waiting.filter((claim) => files.has(claimFile(claim)));
-    waited += Math.min(Math.max(performance.now() - start, PROBE_STEP_MS), PROBE_MS / 10);
+    waited = live ? 0 : waited + Math.min(Math.max(performance.now() - start, PROBE_STEP_MS), PROBE_MS / 10);
   }
 
   await Promise.all(claims.map((claim) => removeClaim(bucket, claim)));

@@ -67,8 +67,8 @@ for (const [first, second] of [[PRODUCTION, STAGING], [STAGING, PRODUCTION]]) {
 
 test("a distant cluster responds in time", async () => {
   const files = newStore();
-  await start(files, PRODUCTION, { fault: () => delay(300) });
-  await pass(2000);
+  await start(files, PRODUCTION, { fault: () => delay(1500) });
+  await pass(10_000);
   assert((await start(files, STAGING)).error instanceof StoreInUseError);
 });
 
@@ -97,23 +97,53 @@ test("a backend of the same cluster starts immediately, even next to an intruder
   assert.match(second.lines.join(), /the cluster bbbbbbbbbbbb has claimed the store too/);
 });
 
-test("a successor does not wait for backends that have stopped, or lost their cluster", async () => {
+test("a successor does not wait for backends that have stopped, or lost their cluster minutes ago", async () => {
   const files = newStore(), stopped = await start(files, PRODUCTION), orphan = await start(files, PRODUCTION);
   void stopped.guard.leave();
   orphan.leased = false;
-  await pass(4000);
+  for (let minute = 0; minute < 6; minute++) await pass(60_000);
   const successor = await start(files, STAGING);
   assert.deepEqual([successor.error, successor.took, successor.lines], [undefined, 0, []]);
+});
+
+for (const mode of ["always", "active"]) {
+  test(`an outage of the nodes admits no other cluster with the mode ${mode}`, async () => {
+    const files = newStore(), live = await start(files, PRODUCTION, { mode }), other = newBackend(files);
+    live.leased = live.busy = false;
+    void other.guard.enter(STAGING).then(() => other.error = "admitted", (error) => other.error = error);
+    for (let minute = 0; minute < 4; minute++) await pass(60_000);
+    assert.equal(other.error, undefined);
+    assert.equal(other.lines.length, 1);
+    assert.match(other.lines[0], /has lost its cluster, aaaaaaaaaaaa.*stop that backend/);
+    live.leased = live.busy = true;
+    await until(() => other.error);
+    assert(other.error instanceof StoreInUseError);
+  });
+}
+
+test("the claim of a dead intruder does not admit its cluster again", async () => {
+  const files = newStore(), live = await start(files, PRODUCTION);
+  live.fault = () => Promise.reject(new Error("injected"));
+  const intruder = await start(files, STAGING);
+  live.fault = () => {};
+  await pass(60_000);
+  assert.equal(live.lines.length, 1);
+  intruder.fault = hang;
+  await pass(15_000);
+  assert((await start(files, STAGING)).error instanceof StoreInUseError);
 });
 
 test("backends that follow their cluster through a recovery do not reject each other", async () => {
   const files = newStore(), backends = [await start(files, PRODUCTION), await start(files, PRODUCTION)];
   backends[1].leased = false;
+  void delay(5000).then(() => {
+    backends[1].leased = true;
+    return backends[1].guard.enter(STAGING);
+  }).catch((error) => backends[1].error = error);
   await enter(backends[0], STAGING);
-  backends[1].leased = true;
-  await enter(backends[1], STAGING);
-  await pass(10_000);
-  assert.deepEqual(backends.flatMap(({ error, lines }) => [error, ...lines]), [undefined, undefined]);
+  await pass(20_000);
+  assert.deepEqual(backends.flatMap(({ error, lines }) => [error, ...lines.filter((line) => !line.includes("has lost its cluster"))]), [undefined, undefined]);
+  assert(backends[0].took < 6000);
   assert.deepEqual(claimsIn(files).map((file) => file[6]), ["b", "b"]);
 });
 
@@ -121,7 +151,7 @@ test("a claim in a copy of the store, or a corrupt one, delays only the first ba
   const files = newStore();
   await start(files, PRODUCTION);
   const copy = new Map(files).set(`claim-${PRODUCTION}-${"1".repeat(16)}`, Buffer.from("null")), first = await start(copy, STAGING);
-  assert.deepEqual([first.error, first.took], [undefined, 3000]);
+  assert.deepEqual([first.error, first.took], [undefined, 10_000]);
   assert.match(first.lines.join(), /does not respond, so this cluster takes it over/);
   void first.guard.leave();
   await pass(1);
@@ -129,7 +159,7 @@ test("a claim in a copy of the store, or a corrupt one, delays only the first ba
 });
 
 test("a successor does not wait for a process that has exited on its own machine", async () => {
-  for (const [change, took] of [[{}, 0], [{ machine: "elsewhere" }, 3000]]) {
+  for (const [change, took] of [[{}, 0], [{ machine: "elsewhere" }, 10_000]]) {
     const files = newStore(), crashed = await start(files, PRODUCTION), [file] = claimsIn(files);
     crashed.fault = hang;
     files.set(file, Buffer.from(JSON.stringify({ ...JSON.parse(files.get(file)), pid: 2 ** 31 - 1, ...change })));
@@ -182,7 +212,7 @@ test("the claims of crashed backends do not pile up", async () => {
   const files = newStore();
   for (let i = 0; i < 10; i++) {
     const backend = await start(files, PRODUCTION);
-    await pass(4000);
+    await pass(11_000);
     backend.fault = hang;
   }
   assert.equal(claimsIn(files).length, 1);
