@@ -18,6 +18,7 @@ type storeCommand struct {
 	Discard storeDiscardCommand `cmd:"" help:"Accept the loss of rooms whose state is missing, so that they start empty."`
 	Copy    storeCopyCommand    `cmd:"" help:"Back up, move or restore a store, between directories, PostgreSQL and S3."`
 
+	Probe    storeProbeCommand    `cmd:"" help:"Fail if a running backend uses a store."`
 	SetAside storeSetAsideCommand `cmd:"" help:"Give a store in PostgreSQL another prefix, to make room for a restore."`
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/trunkline-edge/trunkline/internal/protocol/claims"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 )
 
@@ -41,7 +40,7 @@ func (c *storeSetAsideCommand) Run(ctx context.Context, w *cli) error {
 	}
 
 	var files int64
-	if err = requireNoBackend(ctx, database); err == nil {
+	if err = requireNoBackend(ctx, database, ""); err == nil {
 		files, err = setAside(ctx, database, c.ToPrefix)
 	}
 	if failure, ok := errors.AsType[*pgconn.PgError](err); ok && failure.Code == undefinedTable {
@@ -53,20 +52,6 @@ func (c *storeSetAsideCommand) Run(ctx context.Context, w *cli) error {
 	return c.printResult(w, result, err, func(t io.Writer) {
 		writeRow(t, fmt.Sprintf("Moved %d files from the prefix %q to %q.", files, c.Prefix, c.ToPrefix))
 	})
-}
-
-// requireNoBackend keeps a restore that was given another cluster's database from taking that cluster's rooms away.
-func requireNoBackend(ctx context.Context, bucket store.Bucket) error {
-	found, err := claims.List(ctx, bucket)
-	if err != nil {
-		return err
-	}
-	outcome, err := claims.Probe(ctx, bucket, found)
-	if live := outcome.Live; live != nil {
-		return fmt.Errorf("the store is in use: a backend on the host %q serves the cluster %s; "+
-			"check that this is the right database, and if so, stop its backends first", live.Host, live.ShortCluster())
-	}
-	return err
 }
 
 func setAside(ctx context.Context, from store.Postgres, toPrefix string) (files int64, err error) {

@@ -139,6 +139,47 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 	}
 }
 
+// A loop in the database responds to probes as a backend of another cluster would.
+func TestDeployedGameLeavesAnotherClustersStoreAlone(t *testing.T) {
+	w := newInternet(t)
+	game, fra, hosted := newTradingGame(w), w.boot("fra"), w.boot("iad")
+	delete(w.servers, "iad")
+	hosted.run(`version=$(ls /usr/lib/postgresql | tail -n 1); cd /tmp
+		openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=hosted -addext subjectAltName=IP:` + w.address("iad") + ` -keyout /etc/hosted.key -out /etc/hosted.crt
+		chown postgres /etc/hosted.key
+		pg_createcluster --port 6543 -o listen_addresses='*' -o ssl=on -o ssl_cert_file=/etc/hosted.crt -o ssl_key_file=/etc/hosted.key $version hosted
+		echo 'hostssl all all all scram-sha-256' >>/etc/postgresql/$version/hosted/pg_hba.conf
+		systemctl start postgresql@$version-hosted
+		echo "CREATE ROLE ann LOGIN PASSWORD 'word'; CREATE DATABASE rooms OWNER ann" | runuser -u postgres -- psql -p 6543`)
+	game.write("ca.pem", hosted.run("cat /etc/hosted.crt"))
+	game.write("deploy.env", "DATABASE_URL=postgres://ann:word@"+w.address("iad")+":6543/rooms?sslmode=verify-full&sslrootcert=ca.pem")
+	game.list("", "fra")
+	w.publishRecords(game.isRejected("deploy", "has no A or AAAA record yet"))
+	game.succeeds("deploy")
+	game.trader("join").must()
+	backup := fra.run("systemctl start game-backup; ls /var/backups/game")
+
+	besideAnotherCluster := func(try func(inUse string)) {
+		claim := strings.Repeat("a", 32) + "-" + strings.Repeat("1", 16)
+		hosted.run(`cd /; echo "INSERT INTO trunkline_files (prefix, folder, name, data)
+			VALUES ('game', 'store', 'claim-` + claim + `', '{}'), ('game', 'store', 'alive-` + claim + `', '') ON CONFLICT DO NOTHING" >/etc/claim.sql
+			runuser -u postgres -- psql -p 6543 -f /etc/claim.sql rooms
+			systemd-run --unit other --uid postgres sh -c 'while psql -q -p 6543 -f /etc/claim.sql rooms; do sleep 0.5; done'`) // polls
+		try("serves the cluster aaaaaaaaaaaa")
+		hosted.run("systemctl stop other")
+	}
+
+	besideAnotherCluster(func(inUse string) { game.isRejected("restore "+backup, inUse, "Nothing was changed") })
+	game.succeeds("restore " + backup)
+	game.trader("join").must()
+
+	game.write("deploy.env", "")
+	besideAnotherCluster(func(inUse string) { game.expect("deploy --move-store", false, inUse) })
+	game.trader("join").must()
+	game.succeeds("deploy --move-store", "Stopping the backends")
+	game.trader("join").must()
+}
+
 const (
 	bucketSecret = "word+word/word"
 	bucketKeys   = "TRUNKLINE_BACKUP_ACCESS_KEY=game\nTRUNKLINE_BACKUP_SECRET_KEY=" + bucketSecret

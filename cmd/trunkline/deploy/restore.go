@@ -164,12 +164,12 @@ func (r *restoration) unpack() error {
 	return json.Unmarshal([]byte(facts["snapshot"]), &r.saved)
 }
 
-// checkDatabase logs in to the user's database, so that a wrong password does not stop the game.
+// checkDatabase logs in to the user's database, so that a wrong password or another cluster's database does not stop the game.
 func (r *restoration) checkDatabase() error {
 	if r.env.usesOwnDatabase() {
 		return nil
 	}
-	_, err := r.inUserDatabase("check_database", r.aside)
+	_, err := r.inUserDatabase("check_database", r.aside, r.fleet.cluster().Incarnation)
 	return err
 }
 

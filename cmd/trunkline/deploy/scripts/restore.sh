@@ -55,10 +55,17 @@ with_database() {
   "${@:3}"
 }
 
-# check_database UNUSED checks the login and its privileges, by setting aside a prefix that has no files.
+# check_database UNUSED INCARNATION checks the login and its privileges, by setting aside a prefix that has no files, and that only the
+# given cluster uses the game's store.
 check_database() {
   use_newest_program
   trunkline store set-aside --store "$database" --prefix "$1" --to-prefix "$1"
+  reject_other_clusters "$2" --store "$database" --prefix game
+}
+
+# reject_other_clusters INCARNATION FLAG... does nothing with Trunkline 0.7.0 and earlier, which cannot probe a store.
+reject_other_clusters() {
+  [[ $(trunkline store --help) != *'store probe'* ]] || trunkline store probe --except "$@"
 }
 
 # probe_store prints whether $database has the game's store: "found", "absent" or "unknown".
