@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/formats"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func newStoreWithARoom(t *testing.T) string {
@@ -39,6 +40,28 @@ func TestStoreCopyBacksUpRestoresAndMoves(t *testing.T) {
 	expectMatch(t, runStore(t, exitOK, dir, "copy", "--to", backup, "--move"), `An earlier run`)
 	expectMatch(t, runStore(t, exitOK, dir, "list"), `(?s)Lobby +saved.*warning: .*has moved this store`)
 	expectMatch(t, runStore(t, exitOK, backup, "show", "Lobby", "--raw"), `^hi$`)
+}
+
+// A backend opens a deleted room for each retry of its posts, which replaces the tombstone with a seal.
+func TestBackupHasADeletedRoomWhosePostIsBeingRetried(t *testing.T) {
+	t.Parallel()
+	dir, backup, restored := newStoreWithARoom(t), t.TempDir(), t.TempDir()
+	post := wire.BatchedPost{Number: wire.PostNumber{Epoch: 8, Counter: 1}, Time: 1800000000000, Data: []byte("item")}
+	outbox := store.Outbox{LastCounter: 1, Name: "Lobby", Posts: []store.Post{{BatchedPost: post, Target: "vault"}}}
+	writer, _, err := store.Open(t.Context(), store.Dir(dir), 1, 1<<63+8)
+	testenv.Check(t, err)
+	testenv.Check(t, writer.DeleteLeaving(t.Context(), store.Remains{Outbox: outbox}))
+	_, _, err = store.Open(t.Context(), store.Dir(dir), 1, 1<<63+9)
+	testenv.Check(t, err)
+
+	runStore(t, exitOK, dir, "copy", "--to", backup)
+	runStore(t, exitOK, backup, "copy", "--to", restored, "--restore")
+	for _, place := range []string{dir, backup, restored} {
+		expectMatch(t, runStore(t, exitOK, place, "list", "--json"), `(?s)"status": "deleted".*"unsentPosts": 1,`)
+	}
+	if _, state, err := store.Open(t.Context(), store.Dir(restored), 1, 1<<63+10); err != nil || !reflect.DeepEqual(state, store.State{Outbox: outbox}) {
+		t.Errorf("the restored room is %+v, %v, want only the outbox %+v", state, err, outbox)
+	}
 }
 
 func TestStoreCopyRefusesBadInput(t *testing.T) {

@@ -241,8 +241,9 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing
 	}
 	room := storedRoom{Room: Room{Epoch: r.epoch}, number: number, record: r, file: file, marked: files.marked}
 	if r.kind == kindSeal && r.previous == 0 {
-		// A seal without a previous state means that the room has no state. Only its content tells a deleted room from one without a commit.
-		room.Deleted = string(r.state.Content) == tombstoneContent
+		// A seal without a previous state means that the room has no state. The seal of an opener has posts only if it has
+		// taken them from a tombstone, as each retry of a deleted room's posts does.
+		room.Deleted = string(r.state.Content) == tombstoneContent || len(r.state.Outbox.Posts) > 0
 		room.Name = r.state.Outbox.Name // a deleted room has a name and a kind only with unsent posts
 		room.Kind = r.state.Kind
 		room.UnsentPosts = len(r.state.Outbox.Posts)

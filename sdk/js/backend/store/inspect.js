@@ -121,7 +121,9 @@ async function readRoomAt(bucket, id, files, number) {
   if (kind === SEAL && !previous) {
     const { content, outbox, kind: roomKind } = newest.state; // a deleted room has a name and a kind only with unsent posts
     const identity = { ...outbox?.name && { name: outbox.name }, ...roomKind && { kind: roomKind } };
-    return { id, epoch, deleted: String(content) === TOMBSTONE, ...identity, ...countPosts(newest.state) };
+    // Each retry of a deleted room's posts replaces the tombstone with an opener's seal, which has no other source of posts.
+    const deleted = String(content) === TOMBSTONE || Boolean(outbox?.posts.length);
+    return { id, epoch, deleted, ...identity, ...countPosts(newest.state) };
   }
 
   const record = kind === SEAL ? await readExpanded(bucket, folderName(id), previous, number) : newest;

@@ -165,6 +165,30 @@ test("a deleted room's last try outlasts a wake, and counts as failed if the tar
   assert.deepEqual(world.take(), ["rest 7500", "release"]);
 });
 
+test("a deleted room reads as deleted, with its post, while another backend retries the post", async (t) => {
+  const world = new World(t), first = startSender(world);
+  const read = async () => {
+    const { deleted, unsentPosts } = await readRoom(world.bucket, "2");
+    return { deleted, unsentPosts };
+  };
+  world.monotonic = () => Date.now() - START;
+  await first.request((room) => room.post("b", "1"));
+  await first.request((room) => room.delete());
+  await world.pass(5000);
+  await until(() => world.events.includes("release"));
+  assert.deepEqual(await read(), { deleted: true, unsentPosts: 1 });
+
+  world.take();
+  const second = startSender(world);
+  await second.wake();
+  const [retry] = second.tries();
+  assert.deepEqual([retry.data, await read()], [["1"], { deleted: true, unsentPosts: 1 }]);
+  await retry.fail(0, 1013);
+  await world.pass(100);
+  await until(() => world.events.includes("release"));
+  assert.deepEqual(await read(), { deleted: true, unsentPosts: 1 });
+});
+
 test("64 targets have a try at once, and the others take turns", async (t) => {
   const world = new World(t), backend = startSender(world);
   await backend.request((room) => ["1", "2"].forEach((data) => Array.from({ length: 66 }, (_, i) => room.post(`to:${i}`, data))));
