@@ -132,13 +132,14 @@ test("players take the bots' seats, and a bot keeps the ship of one who leaves",
 });
 
 test("players leave no rooms behind: a deserted match is deleted, and there is one leaderboard", async (t) => {
-  const { app, ann, invite } = await startMatch(t);
+  const { app, ann, tick, invite } = await startMatch(t);
   await assert.rejects(app.as("eve").leaderboard("2").joined, { code: "not-found" });
 
   await app.fireAlarm("arena", ann.id);
   assert.equal(ann.status, "connected");
 
   await ann.close();
+  await tick(); // commits Ann's departure, which the crash could otherwise undo
   await app.crash();
   await app.fireAlarm("arena", ann.id);
   const eve = await invite("eve");
