@@ -23,7 +23,6 @@ type storeCopyCommand struct {
 	ToTable  string `help:"Table of the target, as for --table." placeholder:"TABLE"`
 	ToRegion string `help:"Region of the target's S3 bucket, as for --region." placeholder:"REGION"`
 	Move     bool   `help:"Whether the target replaces the source, which no backend can use afterwards."`
-	Force    bool   `help:"Whether to move the store even if a running backend uses it."`
 	Restore  bool   `help:"Whether the target becomes a new store for backends, while the source stays as it is."`
 	Parallel int    `help:"Number of rooms to copy at once, and of connections to a database, from 1 to 256." placeholder:"N" default:"16"`
 	outputFlags
@@ -32,7 +31,7 @@ type storeCopyCommand struct {
 func (*storeCopyCommand) Help() string {
 	return `Without --move or --restore, the target is a backup, on which no backend starts. The source may be in use.
 From PostgreSQL, the copy is one snapshot. From a directory or S3, it is consistent only if the backends are stopped.
-A move fails if a backend of the source responds. Repeat a command to resume it, or to bring a backup up to date.
+Repeat a command to resume it, or to bring a backup up to date.
 
   trunkline store copy --store rooms --to /backup/rooms
   trunkline store copy --store /backup/rooms --to restored --restore
@@ -50,11 +49,6 @@ func (c *storeCopyCommand) Run(ctx context.Context, w *cli) error {
 		return err
 	}
 	defer closeBucket(source)
-	if c.Move && !c.Force {
-		if err := requireNoBackend(ctx, source, ""); err != nil {
-			return adviseOnLocation(ctx, source, err)
-		}
-	}
 
 	target, err := to.open(ctx)
 	if err != nil {
@@ -116,8 +110,6 @@ func (c *storeCopyCommand) locations() (from, to storeLocation, err error) {
 	switch {
 	case c.Move && c.Restore:
 		err = usageErrorf("--move and --restore are mutually exclusive; remove one")
-	case c.Force && !c.Move:
-		err = usageErrorf("--force applies only to --move")
 	case c.Parallel < 1 || c.Parallel > maxParallelRooms:
 		err = usageErrorf("invalid --parallel: must be from 1 to %d", maxParallelRooms)
 	case c.Store == "" || c.To == "": // an unset variable must not stand for the current directory

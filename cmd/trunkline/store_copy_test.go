@@ -77,7 +77,6 @@ func TestStoreCopyRefusesBadInput(t *testing.T) {
 		{exitUsage, dir, "must not be empty", []string{"--to", ""}},
 		{exitUsage, dir, "the same store", []string{"--to", dir}},
 		{exitUsage, dir, "mutually exclusive", []string{"--to", to, "--move", "--restore"}},
-		{exitUsage, dir, "only to --move", []string{"--to", to, "--force"}},
 		{exitFailed, to, "set --store", []string{"--to", dir, "--move"}},
 		{exitUsage, dir, "invalid --parallel", []string{"--to", to, "--parallel", "0"}},
 		{exitUsage, dir, "--to-table applies only", []string{"--to", to, "--to-table", "saves"}},

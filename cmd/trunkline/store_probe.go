@@ -42,7 +42,7 @@ func requireNoBackend(ctx context.Context, bucket store.Bucket, exceptCluster st
 	outcome, err := claims.Probe(ctx, bucket, slices.DeleteFunc(found, func(c claims.Claim) bool { return c.Cluster == exceptCluster }))
 	if live := outcome.Live; live != nil {
 		return fmt.Errorf("the store is in use: a backend on the host %q serves the cluster %s; "+
-			"check that this is the right store, and if so, stop its backends first", live.Host, live.ShortCluster())
+			"if that is another environment, use another store or DATABASE_URL. Otherwise, stop its backends first", live.Host, live.ShortCluster())
 	}
 	return err
 }

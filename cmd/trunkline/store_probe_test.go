@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,12 +19,12 @@ const usedByProduction = "the store is in use: .* serves the cluster aaaaaaaaaaa
 // holdClaim responds to probes as a backend does. After crash, the claim stays.
 func holdClaim(t *testing.T, dir, cluster string) (crash func()) {
 	claim := claims.Claim{Cluster: cluster, Backend: strings.Repeat("1", 16)}
-	testenv.Check(t, claim.Write(t.Context(), store.Dir(dir)))
+	testenv.Check(t, claim.Write(t.Context(), store.Dir(dir), false))
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		for chans.Sleep(ctx, claims.RespondInterval) {
 			if claim.IsProbed(ctx, store.Dir(dir)) {
-				_ = claim.Write(ctx, store.Dir(dir))
+				_ = claim.Write(ctx, store.Dir(dir), false)
 			}
 		}
 	}()
@@ -46,27 +45,5 @@ func TestStoreProbeFindsTheBackendsOfOtherClusters(t *testing.T) {
 		expectMatch(t, runStore(t, exitFailed, dir, "probe", "--except", staging), usedByProduction)
 		crash()
 		runStore(t, exitOK, dir, "probe", "--except", staging)
-	})
-}
-
-func TestStoreMovesOnlyWithoutBackendsOrByForce(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		dir, to := newStoreWithARoom(t), t.TempDir()
-		crash := holdClaim(t, dir, production)
-		expectMatch(t, runStore(t, exitFailed, dir, "copy", "--to", to, "--move"), usedByProduction)
-		if created, _ := os.ReadDir(to); len(created) > 0 {
-			t.Errorf("the rejected move has created %v", created)
-		}
-		_, err := store.Check(t.Context(), store.Dir(dir)) // fails for a closed store
-		testenv.Check(t, err)
-
-		// The manual's procedure.
-		runStore(t, exitOK, dir, "copy", "--to", to)
-		crash()
-		expectMatch(t, runStore(t, exitOK, dir, "copy", "--to", to, "--move"), "The store has moved")
-
-		holdClaim(t, to, production)
-		expectMatch(t, runStore(t, exitOK, to, "copy", "--to", dir, "--move", "--force"), "The store has moved")
 	})
 }

@@ -174,7 +174,7 @@ func TestDeployedGameLeavesAnotherClustersStoreAlone(t *testing.T) {
 	game.trader("join").must()
 
 	game.write("deploy.env", "")
-	besideAnotherCluster(func(inUse string) { game.expect("deploy --move-store", false, inUse) })
+	besideAnotherCluster(func(inUse string) { game.isRejected("deploy --move-store", inUse, "Nothing was changed") })
 	game.trader("join").must()
 	game.succeeds("deploy --move-store", "Stopping the backends")
 	game.trader("join").must()

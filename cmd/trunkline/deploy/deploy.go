@@ -188,6 +188,9 @@ func (d *deployment) check(ctx context.Context) (err error) {
 	if err := d.checkBucket(); err != nil {
 		return err
 	}
+	if err := d.env.checkMove(d.fleet, d.StoreChange); err != nil {
+		return fmt.Errorf("check the store to move: %w", err)
+	}
 	d.fleet.say("Building the game")
 	if d.build, err = buildGame(ctx, filepath.Dir(d.File), d.fleet.file.zone, d.BuildOutput); err != nil {
 		return err

@@ -317,6 +317,15 @@ func drainUnlisted(f *fleet) {
 	}
 }
 
+// checkMove rejects another cluster's store before moveStore has copied its rooms or stopped the game.
+func (e *environment) checkMove(f *fleet, change StoreChange) error {
+	if e.former.host == nil || change != MoveStore {
+		return nil
+	}
+	from, prefix, password := e.former.forCopy()
+	return e.former.host.call("check_move", password, f.cluster().Incarnation, "--store", from, "--prefix", prefix)
+}
+
 // moveStore copies the rooms while the game runs, and then stops the backends for the last changes. The two stores keep the move's progress,
 // so it can be repeated until every host has the new URL.
 func (e *environment) moveStore(f *fleet) error {

@@ -112,6 +112,12 @@ copy_store() {
   PGPASSFILE=$work/pgpass trunkline store copy "${@:2}"
 }
 
+# check_move PASSWORDS INCARNATION FLAG...
+check_move() {
+  write_file "$work/pgpass" 600 "$1"
+  PGPASSFILE=$work/pgpass reject_other_clusters "${@:2}"
+}
+
 # Starts the backends that a reboot would start.
 resume_backends() {
   for link in /etc/systemd/system/multi-user.target.wants/game@*; do
