@@ -123,8 +123,9 @@ func (e envFile) names() (names []string) {
 	return names
 }
 
+// namesMissingFrom omits the variables that have a default in the backend's unit, which systemd would unset too.
 func (e envFile) namesMissingFrom(other envFile) []string {
-	kept := other.names()
+	kept := append(other.names(), "NODE_ENV", "NODE_URL")
 	return slices.DeleteFunc(e.names(), func(name string) bool { return slices.Contains(kept, name) })
 }
 
