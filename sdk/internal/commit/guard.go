@@ -187,6 +187,7 @@ func (g *Guard) displace(ctx context.Context, own claims.Claim, foreign []claims
 			g.log.Warn("a backend that uses the store has lost its cluster, so rooms wait for it to reconnect; if this cluster replaces that one, stop that backend",
 				"host", live.Host, "other", live.ShortCluster(), "limit", detachedTime)
 		})
+		chans.Sleep(ctx, claims.RespondInterval) // lets other waiting backends see the response too
 	case live != nil:
 		return fmt.Errorf("%w: a backend on the host %q serves the cluster %s, and this backend's cluster is %s. "+
 			"This backend has stopped, so that it does not damage that cluster's rooms. Give it a store of its own. "+
@@ -245,17 +246,18 @@ func (g *Guard) hasOwnStore(ctx context.Context) bool {
 
 // watchIntruder reports another cluster's claims, and probes them until they are gone. Those of dead backends would admit that cluster again.
 func (g *Guard) watchIntruder(ctx context.Context, own claims.Claim) {
-	for hasReported := false; ; hasReported = true {
-		_, foreign, _ := g.list(ctx, own)
-		if len(foreign) == 0 {
+	var report sync.Once
+	for isRunning := true; isRunning; isRunning = chans.Sleep(ctx, claims.RespondInterval) {
+		_, foreign, err := g.list(ctx, own)
+		if err != nil {
+			continue
+		} else if len(foreign) == 0 {
 			return
 		}
-		if !hasReported {
+		report.Do(func() {
 			g.log.Error("another cluster has claimed the store too, and may take rooms from this one; stop the backends of one of them. "+
 				"Their hosts are named in the files store/claim-*", "other", foreign[0].ShortCluster(), "own", own.ShortCluster())
-		}
-		if _, err := claims.Probe(ctx, g.bucket, foreign); err != nil {
-			return
-		}
+		})
+		_, _ = claims.Probe(ctx, g.bucket, foreign) // the next round retries
 	}
 }

@@ -95,7 +95,9 @@ export class StoreGuard {
           isWaiting = true;
           this.#log.warn(`trunkline: a backend on the host ${JSON.stringify(live.host)} uses ${this.#name} and has lost its cluster, ${short(live)}. `
             + `Rooms wait up to ${DETACHED_MS / 60_000} minutes for it to reconnect. If this cluster replaces that one, stop that backend`);
-        } else if (unresponsive.length) {
+        }
+        if (live) await pause(signal); // lets other waiting backends see the response too
+        if (unresponsive.length) {
           this.#log.warn(`trunkline: the cluster ${short(unresponsive[0])} has used ${this.#name} and does not respond, so this cluster takes it over`);
         }
       } catch (error) {
@@ -134,7 +136,7 @@ export class StoreGuard {
           mayExist = true;
           await writeClaim(bucket, claim, unleasedMs > 0);
           isWritten = true;
-          void this.#watchIntruder(claim, signal).catch(() => {});
+          void this.#watchIntruder(claim, signal);
         }
       } catch {
         // the next round retries
@@ -161,19 +163,21 @@ export class StoreGuard {
   async #watchIntruder(own, signal) {
     if (this.#isWatchingIntruder) return;
     this.#isWatchingIntruder = true;
-    try {
-      for (let hasReported = false; ; hasReported = true) {
+    for (let hasReported = false; !signal.aborted; await pause(signal)) {
+      try {
         const others = (await listClaims(this.#bucket)).filter(({ cluster, backend }) => cluster !== own.cluster && backend !== own.backend);
-        if (!others.length) return;
+        if (!others.length) break;
         if (!hasReported) {
           this.#log.error(`trunkline: the cluster ${short(others[0])} has claimed ${this.#name} too, and may take rooms from this cluster, `
             + `${short(own)}; stop the backends of one of them. Their hosts are named in the files store/claim-*`);
         }
+        hasReported = true;
         await probe(this.#bucket, others, signal);
+      } catch {
+        // the next round retries
       }
-    } finally {
-      this.#isWatchingIntruder = false;
     }
+    this.#isWatchingIntruder = false;
   }
 
   /** @param {Claim[]} siblings @param {AbortSignal} signal */

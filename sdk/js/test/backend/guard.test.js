@@ -121,6 +121,14 @@ for (const mode of ["always", "active"]) {
   });
 }
 
+test("backends that wait for a detached one do not hide its responses from each other", async () => {
+  const files = newStore(), live = await start(files, PRODUCTION), admitted = [];
+  live.leased = false;
+  for (let i = 0; i < 6; i++) void delay(2000 + 13 * i).then(() => newBackend(files).guard.enter(STAGING)).then(() => admitted.push(i));
+  await pass(60_000);
+  assert.deepEqual(admitted, []);
+});
+
 test("the claim of a dead intruder does not admit its cluster again", async () => {
   const files = newStore(), live = await start(files, PRODUCTION);
   live.fault = () => Promise.reject(new Error("injected"));
@@ -129,6 +137,9 @@ test("the claim of a dead intruder does not admit its cluster again", async () =
   await pass(60_000);
   assert.equal(live.lines.length, 1);
   intruder.fault = hang;
+  live.fault = () => Promise.reject(new Error("injected"));
+  await pass(2000);
+  live.fault = () => {};
   await pass(15_000);
   assert((await start(files, STAGING)).error instanceof StoreInUseError);
 });
