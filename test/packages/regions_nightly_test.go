@@ -60,7 +60,8 @@ func TestDeployedMatchSurvivesEverything(t *testing.T) {
 	old.move()
 
 	game.list(withZone, "iad", "fra")
-	game.succeeds("deploy", "Draining backend", "node syd-1 is not listed")
+	game.isRejected("deploy", "syd-1", "--drop")
+	game.succeeds("deploy --drop", "Draining backend", "node syd-1 is not listed")
 	w.servers["fra"].run("trunkline backends | grep syd-1 | grep draining")
 	game.list(withZone, "iad", "fra", "syd")
 	game.succeeds("deploy")
