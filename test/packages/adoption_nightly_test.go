@@ -94,6 +94,9 @@ func (w *internet) newOlderGame(program string) *deployedGame {
 	g.replace("bots/main.mjs", "@trunkline/rooms/play", "@trunkline/rooms/client")
 	g.replace("bots/main.mjs", `import { Pair } from "./pair.mjs";`, "")
 	g.replace("bots/main.mjs", "pairs.push(new Pair(`${name}-pair`, games));", "")
+	// The older client's handles have no id.
+	g.replace("bots/writer.mjs", "this.#game.ledger(`", "this.#game.ledger(this.roomId = `")
+	g.replace("bots/writer.mjs", "this.#room.id", "this.roomId")
 	return g
 }
 
