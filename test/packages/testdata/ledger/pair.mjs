@@ -18,7 +18,7 @@ export class Pair extends Bot {
   }
 
   async call() {
-    while (!this.#rooms.length) await this.#findMatch();
+    if (!this.#rooms.length) await this.#findMatch();
 
     const before = this.#history.at(-1), after = structuredClone(before);
     const room = this.#rooms.find(({ state }) => state.seat === turnOf(before));
@@ -47,11 +47,16 @@ export class Pair extends Bot {
     this.#history = [newGame()];
     this.#committed = new Map();
     for (const game of this.#games) {
-      const room = await this.timed(game.match.match(this.name));
+      let room = await this.timed(game.match.match(this.name));
+      const [first = room] = this.#rooms;
+      if (room.id !== first.id) { // one of them has failed over to another region, or the reservation has expired
+        void room.close();
+        room = game.match(first.id);
+        await this.timed(room.joined);
+      }
       this.#rooms.push(this.watch("match", room, () => this.#history.at(-1).result && room.error.code === "deleted"));
       await this.timed(room.rename(this.name)); // the seat is final only after a commit
     }
-    if (this.#rooms[0].id !== this.#rooms[1].id) return this.leave(); // one of them has failed over to another region
     for (const room of this.#rooms) room.subscribe(() => this.#rooms.includes(room) && this.#checkView(room));
   }
 
