@@ -33,7 +33,8 @@ func parseCopies(list *yaml.Node, hosts []hostLine) (named []hostLine, err error
 		matches := slices.DeleteFunc(slices.Clone(hosts), func(h hostLine) bool { return !h.isNamed(name) })
 		switch {
 		case len(matches) == 0:
-			return nil, errorAt(entry, "entry %d of database is not a listed host; use a host's region, ssh name or address", len(named)+1)
+			return nil, errorAt(entry, "entry %d of database is not a listed host; use a host's region, ssh name or address. "+
+				"If that host is lost, keep the other entries, and see %s#replace-a-database-host", len(named)+1, databaseManual)
 		case len(matches) > 1:
 			return nil, errorAt(entry, "%s matches the hosts on lines %d and %d; use an ssh name or an address", name, matches[0].line, matches[1].line)
 		case slices.Contains(named, matches[0]):
@@ -166,8 +167,8 @@ func (s databaseState) removal() string {
 }
 
 // retiring returns the hosts that run Patroni, but that the file no longer names.
-func (c *copies) retiring() *fleet {
-	return c.where(func(h *host) bool { return h.database.runsPatroni && !slices.Contains(c.holders.hosts, h) })
+func (f *fleet) retiring() *fleet {
+	return f.where(func(h *host) bool { return h.database.runsPatroni && !slices.Contains(f.holders().hosts, h) })
 }
 
 func (c *copies) checkPrimaryStays() error {
@@ -179,7 +180,7 @@ func (c *copies) checkPrimaryStays() error {
 	})
 }
 
-// checkFirewalls fails if a firewall drops traffic that the database needs. A running service drops that of new hosts itself.
+// checkFirewalls fails if a firewall drops traffic that the database needs. It skips ports in use, whose allowlists lack new hosts.
 func (c *copies) checkFirewalls() error {
 	return c.each(func(from *host) error {
 		for _, to := range c.hosts {

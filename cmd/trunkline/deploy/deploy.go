@@ -15,7 +15,8 @@
 //	packages.go    Trunkline's Debian package
 //	settings.go    a node's configuration file
 //	nodes.go       starting, joining and restarting nodes
-//	database.go    the store's location, and the default database
+//	location.go    the store's location
+//	database.go    the user's database, or the default one
 //	copies.go      the hosts that hold a copy of that database
 //	etcd.go        the etcd cluster that Patroni needs
 //	patroni.go     Patroni, which replicates the database and fails over

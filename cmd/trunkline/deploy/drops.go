@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// checkDrops fails if the file lacks a part of the running game, as an outdated copy does. It checks the backends, and adds the other parts.
+// checkDrops fails if the file lacks a part of the running game, as an outdated copy does. Others are further parts, such as zones.
 func (f *fleet) checkDrops(others []string) error {
 	var list admin.BackendList
 	if running := f.first(func(h *host) bool { return h.status.Ready }); running != nil {
@@ -43,4 +43,14 @@ func (f *fleet) droppedZones() (dropped []string) {
 		}
 	}
 	return slices.Compact(dropped)
+}
+
+// droppedCopies returns nothing for a file without 'database', which planCopies rejects even with --drop.
+func (f *fleet) droppedCopies() (dropped []string) {
+	for _, h := range f.retiring().hosts {
+		if len(f.file.copies) > 0 {
+			dropped = append(dropped, fmt.Sprintf("the copy of the database on %s (%s)", h, h.region))
+		}
+	}
+	return dropped
 }

@@ -64,3 +64,18 @@ func TestForcedCommandsAdviceIsShown(t *testing.T) {
 		}
 	}
 }
+
+func TestOutdatedFileDoesNotStopAStandby(t *testing.T) {
+	running := databaseState{version: "15", isCopy: true, runsPatroni: true}
+	for setting, want := range map[string]bool{"database: [fra, two]": false, "database: [fra, syd]": true} {
+		f := fleetWith(t, setting, running, running)
+		f.nameNodes()
+		err := newNodes(f, Config{}).check()
+		if (err != nil) != want || want && !strings.Contains(err.Error(), "the copy of the database on two") {
+			t.Errorf("%s: got %v", setting, err)
+		}
+		if err := newNodes(f, Config{Drop: true}).check(); err != nil {
+			t.Errorf("%s with --drop: got %v", setting, err)
+		}
+	}
+}

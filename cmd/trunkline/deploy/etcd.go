@@ -16,7 +16,7 @@ const etcdWait = 45 * time.Second
 // etcd makes some hosts the members of one etcd cluster.
 type etcd struct {
 	*fleet
-	listed *fleet // also has the hosts that are to be no members
+	listed *fleet // all hosts, including those that must leave etcd
 }
 
 // etcdMember is a line of 'etcdctl member list'.

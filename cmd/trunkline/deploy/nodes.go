@@ -52,7 +52,7 @@ func (n *nodes) check() error {
 		return nil
 	})
 	if err == nil && !n.mayDrop {
-		err = n.checkDrops(n.droppedZones())
+		err = n.checkDrops(append(n.droppedZones(), n.droppedCopies()...))
 	}
 
 	for _, node := range cluster.Nodes {

@@ -52,13 +52,8 @@ func (p patroni) converge(origin *host, connections int, clients []string) error
 	}
 	// The running backends do not know a new holder, so it starts only after the restarts, which could make it the primary.
 	existing := p.where(func(h *host) bool { return h == origin || h.database.runsPatroni })
-	if err := existing.each(func(h *host) error { return p.start(h, false) }); err != nil {
+	if err := p.startStandbysFirst(existing); err != nil {
 		return err
-	}
-	for _, h := range existing.hosts {
-		if err := p.start(h, true); err != nil {
-			return err
-		}
 	}
 	primary, err := p.awaitPrimary(origin)
 	if err != nil {
@@ -78,7 +73,19 @@ func (p patroni) converge(origin *host, connections int, clients []string) error
 	return p.report(primary, standbys)
 }
 
-// start makes a host's Patroni run with its present file.
+func (p patroni) startStandbysFirst(members *fleet) error {
+	if err := members.each(func(h *host) error { return p.start(h, false) }); err != nil {
+		return err
+	}
+	for _, h := range members.hosts {
+		if err := p.start(h, true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start makes a host's Patroni apply its current configuration.
 func (p patroni) start(h *host, mayStopPrimary bool) error {
 	action, err := h.run("patroni_needs")
 	if err != nil {
@@ -88,7 +95,7 @@ func (p patroni) start(h *host, mayStopPrimary bool) error {
 		if h.isPrimary() && !mayStopPrimary {
 			return nil
 		}
-		p.say("%s: restarting Patroni and PostgreSQL, because etcd has other members", h)
+		p.say("%s: restarting Patroni and PostgreSQL, because etcd's membership changed", h)
 	}
 	return h.call("start_patroni", cmp.Or(action, "start"))
 }
