@@ -22,7 +22,7 @@ func holdClaim(t *testing.T, dir, cluster string) (crash func()) {
 	testenv.Check(t, claim.Write(t.Context(), store.Dir(dir), false))
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		for chans.Sleep(ctx, claims.RespondInterval) {
+		for chans.Sleep(ctx, claims.RespondInterval) { // polls, as a backend does
 			if claim.IsProbed(ctx, store.Dir(dir)) {
 				_ = claim.Write(ctx, store.Dir(dir), false)
 			}

@@ -16,7 +16,7 @@ func TestAptUpdateIsRetriedOnlyWhileItsListsAreLocked(t *testing.T) {
 	} {
 		cmd := exec.Command("bash", "-s", failure)
 		cmd.Dir, cmd.Stdin = t.TempDir(), strings.NewReader(script("session.sh")+script("node.sh")+`work=. failure=$1 attempt=0
-			sleep() { :; }
+			sleep() { :; } # skips the pauses between attempts
 			apt-get() { ((++attempt == 3)) || { echo "$failure"; return 100; }; }
 			apt_update && echo "succeeded in attempt $attempt" || echo "failed in attempt $attempt"`)
 		if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != want {
