@@ -126,6 +126,9 @@ func Rollback(ctx context.Context, cfg Config) error {
 		return err
 	}
 	return withFleet(ctx, cfg, f, reachableHosts, func(_ context.Context, hosts *fleet) error {
+		for _, h := range hosts.lost {
+			hosts.say("Warning: skipping %v. It keeps its release, so repeat the rollback as soon as it is back.", h.err)
+		}
 		if err := hosts.checkNotRestoring(); err != nil {
 			return err
 		}
@@ -138,7 +141,7 @@ func Rollback(ctx context.Context, cfg Config) error {
 	})
 }
 
-// withFleet runs work while it holds the hosts' locks.
+// withFleet runs work on the inspected hosts, and holds their locks unless the access is read-only.
 func withFleet(ctx context.Context, cfg Config, f *file, a access, work func(context.Context, *fleet) error) error {
 	sessions, cancel := context.WithCancel(ctx)
 	defer cancel()

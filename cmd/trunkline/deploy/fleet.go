@@ -21,16 +21,23 @@ type fleet struct {
 	// reference is the host whose releases and variables count: one that has seen the latest publication. It is nil if no host has
 	// variables yet.
 	reference *host
+	lost      []lostHost // not in hosts
 }
 
 // access says what a command does about hosts that are busy or down.
-type access struct{ waitsForLocks, skipsUnreachable bool }
+type access int
 
-var (
-	allHosts = access{waitsForLocks: true}
-	// A rollback that waited for another one would go back one release too far.
-	reachableHosts = access{skipsUnreachable: true}
+const (
+	allHosts       access = iota // waits for each host's lock
+	reachableHosts               // does not wait, because a rollback that follows another one would go back one release too far
+	readOnly                     // takes no lock, and skips hosts that are down
 )
+
+// lostHost is a listed host that a command has skipped.
+type lostHost struct {
+	*host
+	err error
+}
 
 // connect opens a session to each host, inspects them, and names their nodes.
 func (f *fleet) connect(ctx context.Context, a access) error {
@@ -47,9 +54,9 @@ func (f *fleet) connect(ctx context.Context, a access) error {
 	var errs []error
 	for _, h := range f.hosts { // one at a time, because ssh may prompt
 		f.say("Connecting to %s (%s)", h, h.region)
-		errs = append(errs, h.wrap(h.connect(ctx, a.waitsForLocks, f.say)))
+		errs = append(errs, h.wrap(h.connect(ctx, a, f.say)))
 	}
-	if a.skipsUnreachable {
+	if a != allHosts {
 		errs = f.skipUnreachable(errs)
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -66,7 +73,7 @@ func (f *fleet) skipUnreachable(errs []error) (others []error) {
 	var reachable []*host
 	for i, h := range f.hosts {
 		if errors.Is(errs[i], errDisconnected) {
-			f.say("Warning: skipping %v. It keeps its release, so repeat the rollback as soon as it is back.", errs[i])
+			f.lost = append(f.lost, lostHost{h, errs[i]})
 		} else {
 			reachable, others = append(reachable, h), append(others, errs[i])
 		}
@@ -169,7 +176,7 @@ func (f *fleet) first(matches func(*host) bool) *host {
 }
 
 func (f *fleet) where(matches func(*host) bool) *fleet {
-	return &fleet{f.file, slices.DeleteFunc(slices.Clone(f.hosts), func(h *host) bool { return !matches(h) }), f.say, f.reference}
+	return &fleet{f.file, slices.DeleteFunc(slices.Clone(f.hosts), func(h *host) bool { return !matches(h) }), f.say, f.reference, f.lost}
 }
 
 func (f *fleet) withNode(id string) *host {

@@ -130,13 +130,17 @@ func (h *host) resolve(ctx context.Context) error {
 	return nil
 }
 
-// connect opens the session and takes the host's lock.
-func (h *host) connect(ctx context.Context, mayWait bool, say progress) (err error) {
+// connect opens the session, and takes the host's lock unless the access is read-only.
+func (h *host) connect(ctx context.Context, a access, say progress) (err error) {
 	h.shell, err = openShell(ctx, exec.CommandContext(ctx, "ssh", append(h.sshArguments(), asRoot)...))
 	if err != nil {
 		return err
 	}
-	if _, err = h.run("lock", "0"); err == nil || !mayWait || errors.Is(err, errDisconnected) {
+	if a == readOnly {
+		_, err = h.run("true") // the first step reports a failed connection
+		return err
+	}
+	if _, err = h.run("lock", "0"); err == nil || a != allHosts || errors.Is(err, errDisconnected) {
 		return err
 	}
 	say("%s: waiting for another deploy to finish", h)
