@@ -2,6 +2,7 @@
 //
 //	runner step [-real-time] NAME COMMAND...
 //	runner stages [-append] [-second-try] STAGE...
+//	runner gate STAGE...
 //
 // A step is one test command. Its output goes to .build/logs/NAME.log, and only a line for each Go package, failed Go test and
 // JavaScript test is printed. Go tests need -v.
@@ -18,10 +19,15 @@
 // it as flaky and succeeds. A test gets no second try if its output has the word INVARIANT, or its package has crashed or reported a
 // data race.
 //
+// A gate runs stages without second tries, and keeps its logs and a record of each target in .build/gate/COMMIT. It skips a target that
+// has passed on this commit, as long as that target's logs are intact. It never skips a target without steps, because that builds a
+// prerequisite, or the last stage, which may read the logs of the others. A tree with uncommitted changes reuses nothing and cannot pass.
+//
 // The runner starts a goroutine for each running target, and must run in the module's root.
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -32,7 +38,8 @@ import (
 )
 
 const (
-	logDir = ".build/logs"
+	// logsVariable overrides the log directory, here and in the Makefile.
+	logsVariable = "RUNNER_LOGS"
 	// resultsVariable names the folder in which the steps of a run leave their results.
 	resultsVariable = "RUNNER_RESULTS"
 )
@@ -41,6 +48,8 @@ var (
 	errFailed = errors.New("some tests have failed")
 	errUsage  = errors.New("wrong arguments; see `go doc ./test/runner`")
 )
+
+func logDir() string { return cmp.Or(os.Getenv(logsVariable), ".build/logs") }
 
 func main() {
 	err := dispatch(os.Args[1:], os.Stdout)
@@ -67,6 +76,8 @@ func dispatch(args []string, out io.Writer) error {
 		return step{name: flags.Arg(0), command: flags.Args()[1:], realTime: *realTime}.runAndReport(out)
 	case args[0] == "stages" && flags.NArg() >= 1:
 		return runStages(flags.Args(), *appends, *secondTry, out)
+	case args[0] == "gate" && flags.NArg() >= 1 && flags.NFlag() == 0:
+		return runGate(flags.Args(), out)
 	}
 	return errUsage
 }

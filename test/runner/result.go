@@ -16,6 +16,7 @@ type result struct {
 	Passed, Failed, Skipped int
 	Failures, Flaky         []failure
 	Findings                []failure // reported by tests, but they fail nothing
+	Steps                   []string
 }
 
 type failure struct {
@@ -33,6 +34,7 @@ func (r *result) add(other result) {
 	r.Skipped += other.Skipped
 	r.Failures = append(r.Failures, other.Failures...)
 	r.Findings = append(r.Findings, other.Findings...)
+	r.Steps = append(r.Steps, other.Steps...)
 }
 
 // addFailure adds a failure that no test has counted.

@@ -50,7 +50,8 @@ func (o outcome) shell(script string) outcome {
 	testenv.Check(o.t, err)
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Dir = o.dir
-	cmd.Env = append(os.Environ(), roleVariable+"=1", "RUNNER="+runner, "MAKEFLAGS=", resultsVariable+"=", "GITHUB_ACTIONS=", "GOFLAGS=-trimpath -vet=off")
+	cmd.Env = append(os.Environ(), roleVariable+"=1", "RUNNER="+runner, "MAKEFLAGS=", resultsVariable+"=", logsVariable+"=",
+		"GITHUB_ACTIONS=", "GOFLAGS=-trimpath -vet=off")
 	out, err := cmd.CombinedOutput()
 	if _, isExit := errors.AsType[*exec.ExitError](err); !isExit {
 		testenv.Check(o.t, err)

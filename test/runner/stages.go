@@ -17,31 +17,33 @@ import (
 
 // run is a sequence of stages.
 type run struct {
-	out     io.Writer
-	results string // a folder
+	out io.Writer
+	env []string // additional variables for make
 
 	mu   sync.Mutex
 	made []string // the targets that have succeeded, and that later ones need not make again
 	errs []error
 }
 
+// job is a make target in a lane.
+type job struct {
+	target   string
+	priority []string // the command that runs make, if any
+}
+
 func runStages(stages []string, appends, secondTry bool, out io.Writer) error {
 	if !appends {
-		if err := os.RemoveAll(logDir); err != nil {
+		if err := os.RemoveAll(logDir()); err != nil {
 			return err
 		}
 	}
-	results, err := filepath.Abs(filepath.Join(logDir, "results"))
+	results, err := filepath.Abs(filepath.Join(logDir(), "results"))
 	if err := errors.Join(err, os.MkdirAll(results, 0o755)); err != nil {
 		return err
 	}
-	r := &run{out: out, results: results}
+	r := &run{out: out}
 	for _, stage := range stages {
-		var lanes sync.WaitGroup
-		for lane := range strings.SplitSeq(stage, "|") {
-			lanes.Go(func() { r.runLane(strings.Fields(lane)) })
-		}
-		lanes.Wait()
+		r.runStage(stage, func(j job) error { return r.makeTarget(j, results) })
 	}
 	sum, err := loadResults(results)
 	if err := errors.Join(append(r.errs, err)...); err != nil {
@@ -55,7 +57,16 @@ func runStages(stages []string, appends, secondTry bool, out io.Writer) error {
 	return sum.report(out)
 }
 
-func (r *run) runLane(words []string) {
+// runStage calls visit for each target that has not been made yet, and collects the errors.
+func (r *run) runStage(stage string, visit func(job) error) {
+	var lanes sync.WaitGroup
+	for lane := range strings.SplitSeq(stage, "|") {
+		lanes.Go(func() { r.runLane(strings.Fields(lane), visit) })
+	}
+	lanes.Wait()
+}
+
+func (r *run) runLane(words []string, visit func(job) error) {
 	var priority []string
 	if len(words) > 0 && words[0] == "nice" {
 		priority, words = []string{"nice", "-n", "19"}, words[1:]
@@ -70,24 +81,35 @@ func (r *run) runLane(words []string) {
 	for _, target := range words {
 		slots <- struct{}{}
 		targets.Go(func() {
-			r.makeTarget(target, priority)
-			<-slots
+			defer func() { <-slots }()
+			if slices.Contains(r.madeTargets(), target) {
+				return
+			}
+			err := visit(job{target, priority})
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.errs = append(r.errs, err)
 		})
 	}
 	targets.Wait()
 }
 
-// makeTarget records a failure of make. That is one outside of the steps, which save their own results and then succeed.
-func (r *run) makeTarget(target string, priority []string) {
-	args := slices.Concat(priority, []string{"make", "--silent", "--keep-going", target})
+func (r *run) madeTargets() []string {
 	r.mu.Lock()
-	for _, made := range r.made {
+	defer r.mu.Unlock()
+	return slices.Clone(r.made)
+}
+
+// makeTarget records a failure of make. That is one outside of the steps, which save their own results and then succeed.
+func (r *run) makeTarget(j job, results string) error {
+	target := j.target
+	args := slices.Concat(j.priority, []string{"make", "--silent", "--keep-going", target})
+	for _, made := range r.madeTargets() {
 		args = append(args, "--assume-old="+made)
 	}
-	r.mu.Unlock()
 
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = append(os.Environ(), resultsVariable+"="+r.results)
+	cmd.Env = slices.Concat(os.Environ(), r.env, []string{resultsVariable + "=" + results})
 	var output bytes.Buffer
 	start := time.Now()
 	exit := execute(cmd, io.MultiWriter(r.out, &output))
@@ -100,10 +122,10 @@ func (r *run) makeTarget(target string, priority []string) {
 	defer r.mu.Unlock()
 	if exit == nil {
 		r.made = append(r.made, target)
-		return
+		return nil
 	}
-	var failed result
+	var outcome result
 	message := clip(strings.Split(output.String()+exit.Error(), "\n"), 30, 70)
-	failed.addFailure(failure{Step: "make", Name: target, Message: message, Command: "make " + target})
-	r.errs = append(r.errs, failed.save(r.results))
+	outcome.addFailure(failure{Step: "make", Name: target, Message: message, Command: "make " + target})
+	return outcome.save(results)
 }

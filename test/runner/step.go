@@ -35,8 +35,8 @@ func (s step) runAndReport(out io.Writer) error {
 
 // run returns an error only if it cannot keep the log.
 func (s step) run(out io.Writer) (result, error) {
-	path := filepath.Join(logDir, s.name+".log")
-	if err := errors.Join(os.RemoveAll(filepath.Join(logDir, s.name)), os.MkdirAll(logDir, 0o755)); err != nil {
+	path := filepath.Join(logDir(), s.name+".log")
+	if err := errors.Join(os.RemoveAll(filepath.Join(logDir(), s.name)), os.MkdirAll(logDir(), 0o755)); err != nil {
 		return result{}, err
 	}
 	log, err := os.Create(path)
@@ -47,13 +47,14 @@ func (s step) run(out io.Writer) (result, error) {
 
 	fmt.Fprintln(out, "==", s.name)
 	cmd := exec.Command(s.command[0], s.command[1:]...)
-	cmd.Env = append(os.Environ(), resultsVariable+"=") // a test's own steps are no part of this run
+	cmd.Env = append(os.Environ(), resultsVariable+"=", logsVariable+"=") // a test's own steps are no part of this run
 	exit := execute(cmd, io.MultiWriter(log, &progress{out: out}))
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return result{}, err
 	}
 	r := s.parse(strings.Split(strings.TrimRight(string(text), "\n"), "\n"), exit)
+	r.Steps = []string{s.name}
 	for _, list := range [][]failure{r.Failures, r.Findings} {
 		for i := range list {
 			list[i].Step, list[i].Log = s.name, path

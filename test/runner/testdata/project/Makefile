@@ -40,3 +40,11 @@ tick:
 	$(call MEET,tock)
 tock:
 	$(call MEET,tick)
+
+# The targets of a gate. HOOK_NAME is a script that runs inside the step NAME.
+tool:
+	mkdir -p bin; touch bin/tool
+one two: tool
+	$(STEP) sh -ec 'test -e bin/tool; mkdir "$$0/$@"; echo started >"$$0/$@/node.log"; eval "$$HOOK_$@"; echo "# pass 1"' "$(RUNNER_LOGS)"
+logs:
+	$(STEP) sh -ec 'cd "$$0"; grep pass one.log two.log; cat one/node.log two/node.log' "$(RUNNER_LOGS)"
