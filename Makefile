@@ -17,6 +17,7 @@ STAMPS  := -s -w -X main.revision=$(shell $(GIT) describe --always --exclude '*'
 
 TOOLS := $(CURDIR)/.tools
 BUILD := $(CURDIR)/.build
+LOGS  := $(or $(RUNNER_LOGS),$(BUILD)/logs)
 NODE  := test/compat/node
 JS    := sdk/js
 
@@ -66,24 +67,26 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/no
 	npm run --silent --prefix $(JS) check
 	@$(LOGGED) $(CHECK_TEST) -run TestOtherSystemsCompile .
 
+UNIT_STAGES := build '-j2 unit js cover'
 test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
-	@$(STAGES) build '-j2 unit js cover'
+	@$(STAGES) $(UNIT_STAGES)
 
 test-ci: test ## also run lint, govulncheck, the site's build, the race detector, faults in fake time and compatibility (needs root)
 	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(CI_STAGES)
 
 test-all: test ## run test-ci, and the suites with browsers, clusters of processes, deployments and real software (needs root)
-	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(CI_STAGES) $(SUITE_STAGES)
+	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(CI_STAGES) $(SUITE_STAGES) gate
 
-test-nightly: ## run today's share of the release's long tests, with fixed seeds; its budget is two hours (needs root)
+test-nightly: ## run today's share of the long tests and the mutants, with fixed seeds; its budget is two hours (needs root)
 	@$(NIGHTLY_SETTINGS) $(STAGES) '$(or $(STEPS),$(NIGHTLY_STEPS))'
 
 test-search: ## search for new bugs with fuzzing, new random seeds and repeated tests; never blocks a release (needs root)
 	@$(SEARCH_SETTINGS) $(STAGES) '$(or $(STEPS),$(SEARCH_STEPS))'
 
-test-release: override SECOND_TRY :=
-test-release: test-all ## run the release gate: test-all and the long tests, with fixed seeds and no retries; takes hours (needs root)
-	@$(STAGES) -append '$(RELEASE_STEPS)'
+# A recorded pass must mean the same on every run. So the gate ignores the steps' options, and with CI a missing program fails its test.
+GATE_SETTINGS := env $(addprefix -u ,MAKEFLAGS SCHEDULES SEED ONLY PARALLEL LIMITS RUNS CLIENTS VULNDB) CI=true
+test-release: ## run or resume the release gate for this commit: test-all and the long tests; takes hours (needs root)
+	@$(GATE_SETTINGS) go run ./test/runner gate $(UNIT_STAGES) $(CI_STAGES) $(SUITE_STAGES) $(RELEASE_STAGES) gate
 
 # The slowest packages start first, so that no core is idle at the end.
 SLOW_PACKAGES := ./cluster ./test/scripts ./cmd/trunkline ./server/usage ./agent ./sdk ./edge

@@ -1,11 +1,13 @@
 # The long tests of `make test-release` and `make test-nightly`, and the searches of `make test-search`. Deployments are in release.mk.
 
-# These steps gate a release, so all of them use fixed seeds.
-RELEASE_STEPS := simulation race-rest race-faults race-node hundred-nodes runbooks older-releases compat scenarios world-scenarios \
-  mutants long-deployments terraform-test helm-test
+# These steps gate a release, so all of them use fixed seeds. An interrupted step starts over, so split one that takes over 20 minutes.
+RELEASE_SCENARIOS := process-scenarios-1 process-scenarios-2 world-process-scenarios-1 world-process-scenarios-2
+RELEASE_STEPS     := simulation race-rest race-faults race-node hundred-nodes runbooks older-programs older-scenarios compat \
+  $(RELEASE_SCENARIOS) terraform-modules terraform-openstack terraform-aws helm-test
+RELEASE_STAGES     = '$(RELEASE_STEPS)' $(DEPLOYMENT_STAGES)
 
-# The nightly run works through the same steps in a week, so that a release holds no surprises. DAY, from 1 to 7, chooses one of the
-# WEEKLY lists and a seventh of the scenarios and the mutants.
+# The nightly run works through the same steps, so that a release holds no surprises. Only it runs the mutants, and repeats the fake-time
+# scenarios with processes. DAY, from 1 to 7, chooses one of the WEEKLY lists and a seventh of the scenarios and the mutants.
 DAY              ?= $(shell date -u +%u)
 NIGHTLY_SETTINGS  = env DAY=$(DAY) TRUNKLINE_DAY=$(DAY)
 NIGHTLY_STEPS    := race-rest mutants simulation weekly long-deployments older-releases compat process-scenarios daily-scenarios
@@ -52,10 +54,14 @@ race-node: build-race
 compat: build-race npm ## run the tests of compat-clustered against a single node
 	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat
 
-older-releases: build $(JS_TOOLS) ## run the programs of the releases before the last one beside today's (needs root)
+older-releases: older-programs older-scenarios ## run the programs of the releases before the last one beside today's (needs root)
+
+older-programs: build $(JS_TOOLS)
 	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_ALL_RELEASES=1 $(GO_TEST) -tags e2e,nightly -p 1 -parallel 3 \
 	  -run 'TestUpgrade|OldAndNew|TestOlder|TestBinariesOf' ./test/released ./test/cluster
-	@$(STEP) older-scenarios $(WITH_BINARY) TRUNKLINE_ALL_RELEASES=1 TRUNKLINE_ALL_SCENARIOS=1 $(GO_TEST) -tags e2e,nightly -parallel 1 \
+
+older-scenarios: build $(JS_TOOLS)
+	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_ALL_RELEASES=1 TRUNKLINE_ALL_SCENARIOS=1 $(GO_TEST) -tags e2e,nightly -parallel 1 \
 	  -run 'TestRunbookUpgrade|TestScenarios/(F47|F48)|TestWorldScenarios/F48' ./test/cluster
 
 hundred-nodes: ## form a cluster of 100 nodes in one process, and take a region away
@@ -85,6 +91,14 @@ world-scenarios: build ## run the same faults across three distant regions, with
 
 process-scenarios: build ## run the scenarios that cannot run in fake time, with the same options (needs root)
 	@$(SCENARIOS) TRUNKLINE_ALL_SCENARIOS=processes $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
+
+# The gate runs those scenarios in one region and across the world, each in two parts.
+SCENARIO_PART_1 := F[0-2]
+SCENARIO_PART_2 := F[3-9]
+.PHONY: $(RELEASE_SCENARIOS)
+$(RELEASE_SCENARIOS): build
+	@$(SCENARIOS) TRUNKLINE_ALL_SCENARIOS=processes $(TEST_SCENARIOS) \
+	  'Test$(if $(filter world-%,$@),World)Scenarios/$(SCENARIO_PART_$(lastword $(subst -, ,$@)))'
 
 # In odd weeks these scenarios run in one region, and in even weeks across the world.
 WEEK ?= $(shell date -u +%V)

@@ -17,9 +17,17 @@ packages: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json
 deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## deploy the starters and the agent from the packages (needs root)
 	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
 
-long-deployments: host-release $(JS_TOOLS) $(MINIO) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
-	@$(LOGGED) $(WITH_MINIO) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 120m -tags e2e,nightly ./test/packages \
-	  -run 'TestDeployedMatch|TestDeployedGame|TestDeployStops|TestDeployAdopts|TestDeployUses|TestDeployedDatabase'
+# Each long deployment is a target with its test's name. They mostly wait, so the gate runs two at a time. The failover test limits how
+# long players wait, and runs alone.
+LONG_DEPLOYMENTS  := $(shell sed -nE 's/^func (Test[A-Za-z0-9_]+).*/\1/p' $(wildcard test/packages/*_nightly_test.go) /dev/null)
+SOLO_DEPLOYMENTS  := TestDeployedDatabaseFailsOver
+DEPLOYMENT_STAGES := '-j2 $(filter-out $(SOLO_DEPLOYMENTS),$(LONG_DEPLOYMENTS))' '$(SOLO_DEPLOYMENTS)'
+
+long-deployments: $(LONG_DEPLOYMENTS) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
+
+.PHONY: $(LONG_DEPLOYMENTS)
+$(LONG_DEPLOYMENTS): host-release $(JS_TOOLS) $(MINIO)
+	@$(LOGGED) $(WITH_MINIO) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) -timeout 60m -tags e2e,nightly ./test/packages -run '^$@$$'
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
 # These tests deploy nothing, and must stay out of the deployments' namespace, whose loopback interface starts down.
@@ -30,7 +38,7 @@ terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) $(AWS) $(GOOGLE) $(AZURE) ## c
 terraform-test: terraform-modules terraform-openstack terraform-aws ## also deploy to a fake OpenStack and a fake AWS (needs root, Debian, systemd, bird2, nftables, curl and jq)
 
 # Each deployment has a network namespace of its own, with no route outward.
-DEPLOY = $(LOGGED) $(TERRAFORM) TRUNKLINE_DIST=$(CURDIR)/dist TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline TRUNKLINE_LOGS=$(BUILD)/logs/terraform \
+DEPLOY = $(LOGGED) $(TERRAFORM) TRUNKLINE_DIST=$(CURDIR)/dist TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline TRUNKLINE_LOGS=$(LOGS)/$@ \
   TRUNKLINE_MOTO=$(MOTO) TRUNKLINE_OLD_PACKAGE=$(OLD_PACKAGE) go test -tags nightly -count=1 -timeout 40m -v -exec 'unshare --net' ./test/terraform
 
 terraform-package: host-release

@@ -5,11 +5,11 @@ HEAVY_STEPS := race plain volume faults fake-time released
 CI_STAGES   := 'downloads | build compile-race tools' '$(HEAVY_STEPS) | nice lint site-check vulncheck' '-j2 js-node runtimes'
 
 # `make test-all` adds the suites that start real processes. They run once everything is compiled, the longest first, and the crowded
-# ones run alone. The gate comes last, because it reads all logs.
+# ones run alone.
 REAL_TIME_STEPS := browser cluster node real deployments transports compat-clustered world examples postgres s3
 CROWDED_STEPS   := cluster real
 SUITE_STAGES    := 'suite-downloads | build-race host-release' 'packages quick-start | nice compile-suites' \
-  '$(CROWDED_STEPS)' '-j2 $(filter-out $(CROWDED_STEPS),$(REAL_TIME_STEPS))' gate
+  '$(CROWDED_STEPS)' '-j2 $(filter-out $(CROWDED_STEPS),$(REAL_TIME_STEPS))'
 
 # At the lowest priority, a check may have to wait for all heavy steps.
 CHECK_TEST := $(GO_TEST) -timeout 1h
@@ -28,8 +28,8 @@ compile-suites:
 	old=$$(mktemp -d); trap 'rm -r "$$old"' EXIT; $(GIT) archive $(LAST_RELEASE) | tar -x -C "$$old"; \
 	go list -C "$$old" -export ./cmd/trunkline >/dev/null; go list -C "$$old" -tags e2e -test -export ./test/cluster >/dev/null
 
-WITH_BINARY = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline
-WITH_RACE   = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(BUILD)/race/trunkline TRUNKLINE_RACE=1
+WITH_BINARY = env TRUNKLINE_LOGS=$(LOGS)/$@ TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline
+WITH_RACE   = env TRUNKLINE_LOGS=$(LOGS)/$@ TRUNKLINE_BINARY=$(BUILD)/race/trunkline TRUNKLINE_RACE=1
 WITH_MINIO  = env PATH="$(MINIO):$$PATH"
 
 plain: ## test the client connections with a goroutine each, as on macOS and Windows
@@ -126,8 +126,9 @@ COVERED := wire placement auth
 cover: $(COVERED:%=cover-%) ## test the packages in COVERED, and measure their coverage
 
 $(COVERED:%=cover-%): cover-%:
-	@$(LOGGED) $(CACHED_TEST) -coverpkg=./$*/... -coverprofile=$(BUILD)/logs/$@.out ./$*/...
+	@$(LOGGED) $(CACHED_TEST) -coverpkg=./$*/... -coverprofile=$(LOGS)/$@.out ./$*/...
 
+# This step comes last, because it reads all logs.
 gate: ## check the coverage, and the logs for secrets and for tests that always skip
-	@$(LOGGED) env TRUNKLINE_LOGS=$(BUILD)/logs TRUNKLINE_COVER=$(BUILD)/logs $(GO_TEST) ./test/gate \
+	@$(LOGGED) env TRUNKLINE_LOGS=$(LOGS) TRUNKLINE_COVER=$(LOGS) $(GO_TEST) ./test/gate \
 	  -run 'TestStatementsAreCovered|TestNoLogShowsASecret|TestNoTestAlwaysSkips'

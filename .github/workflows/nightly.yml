@@ -1,4 +1,4 @@
-# Runs the steps of `make test-nightly` side by side. They use the seeds of a release, so a failure here would also block one.
+# Runs the steps of `make test-nightly` side by side. They use fixed seeds, so a failure points to a change in the code.
 # test/gate compares the list with make/nightly.mk.
 name: Nightly
 on:

@@ -24,8 +24,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [simulation, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat, scenarios, world-scenarios,
-          mutants, long-deployments, terraform-test, helm-test]
+        steps: [simulation, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat,
+          process-scenarios-1 process-scenarios-2, world-process-scenarios-1 world-process-scenarios-2, long-deployments, terraform-test, helm-test]
     runs-on: ubuntu-24.04
     container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 350

@@ -19,24 +19,67 @@ func TestEveryTestBelongsToATarget(t *testing.T) {
 	steps := stepsOf(t, "test-release")
 	inRelease := dryRun(t, steps...)
 	known := slices.Concat(steps, stepsOf(t, "test-nightly"), stepsOf(t, "test-search"), loggedSteps(inRelease))
+	known = append(known, "scenarios", "world-scenarios") // TestNightsRunEveryScenarioWithProcesses covers these
 	for _, rule := range makeRule.FindAllStringSubmatch(readMakefile(t), -1) {
 		isBenchmark := strings.Contains(rule[2], "-run '^$$' -bench ")
 		if goTest.MatchString(rule[2]) && !isBenchmark && !slices.Contains(known, rule[1]) {
 			t.Errorf("`make %s` runs tests, but is not part of test-release, test-nightly or test-search", rule[1])
 		}
 	}
-	selections := selectionsOf(inRelease)
+	selections, nightly := selectionsOf(inRelease), selectionsOf(dryRun(t, stepsOf(t, "test-nightly")...))
 	walkFiles(t, func(file string) {
 		for _, function := range parseTestFuncs(t, file) {
 			name := function.Name.Name
 			if !testName.MatchString(name) || name == "TestMain" {
 				continue
 			}
-			if !slices.ContainsFunc(selections, func(s selection) bool { return s.has(file, name) }) {
+			runsIt := func(s selection) bool { return s.has(file, name) }
+			if path.Dir(file) == "test/mutants" {
+				if !slices.ContainsFunc(nightly, runsIt) {
+					t.Errorf("%s: no step of test-nightly runs %s", file, name)
+				}
+			} else if !slices.ContainsFunc(selections, runsIt) {
 				t.Errorf("%s: no step of test-release runs %s", file, name)
 			}
 		}
 	})
+}
+
+func TestReleaseHasAllOfTestAllAndChecksTheLogsLast(t *testing.T) {
+	testenv.NeedTools(t, "make")
+	release := stepsOf(t, "test-release")
+	for _, step := range stepsOf(t, "test-all") {
+		if !slices.Contains(release, step) {
+			t.Errorf("test-release lacks %s", step)
+		}
+	}
+	if last := release[len(release)-1]; last != "gate" {
+		t.Errorf("test-release ends with %s, want gate", last)
+	}
+}
+
+// The gate skips a target that has logs, so no other step may rely on what that target builds.
+func TestReleaseRebuildsItsPrerequisites(t *testing.T) {
+	testenv.NeedTools(t, "make")
+	if logged := loggedSteps(dryRun(t, append([]string{"build"}, prerequisites...)...)); len(logged) > 0 {
+		t.Errorf("a resumed gate would skip the prerequisite that runs %v", logged)
+	}
+}
+
+func TestReleaseIgnoresTheOptionsOfItsSteps(t *testing.T) {
+	testenv.NeedTools(t, "make")
+	gate, steps := dryRun(t, "test-release"), stepsOf(t, "test-release")
+	options := []string{"RUNS", "CLIENTS"} // these have no default
+	for _, found := range makeOption.FindAllStringSubmatch(readMakefile(t), -1) {
+		options = append(options, found[1])
+	}
+	options = slices.DeleteFunc(options, func(name string) bool { return name == "BIN" || strings.Contains(gate, " -u "+name+" ") })
+	for _, name := range options {
+		steps = append(steps, name+"=changed-"+name)
+	}
+	if found := regexp.MustCompile(`changed-[A-Z_]+`).FindAllString(dryRun(t, steps...), -1); found != nil {
+		t.Errorf("add these options to GATE_SETTINGS: %v", found)
+	}
 }
 
 func TestAWeekOfNightsHasTheStepsOfARelease(t *testing.T) {
@@ -45,9 +88,9 @@ func TestAWeekOfNightsHasTheStepsOfARelease(t *testing.T) {
 	for day := range 7 {
 		week = append(week, loggedSteps(dryRun(t, "weekly", fmt.Sprint("DAY=", day+1)))...)
 	}
-	week = append(week, "scenarios", "world-scenarios") // daily-scenarios runs a seventh of them
 	for _, step := range loggedSteps(dryRun(t, longSteps(t)...)) {
-		if !slices.Contains(week, step) {
+		isScenarios := strings.Contains(step, "process-scenarios-") // TestNightsRunEveryScenarioWithProcesses covers these
+		if !isScenarios && !slices.Contains(week, step) {
 			t.Errorf("no night runs %s", step)
 		}
 	}
@@ -94,7 +137,8 @@ func TestPropertyTestsHaveAFixedSeed(t *testing.T) {
 func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
 	testenv.NeedTools(t, "make")
 	// ci.yml runs `make test` and the gate outside of its matrix, and each job prepares only what it needs.
-	others := append(stepsOf(t, "test"), "gate", "downloads", "suite-downloads", "build-race", "compile-race", "tools", "host-release", "compile-suites")
+	others := append(stepsOf(t, "test"), "gate")
+	others = append(others, prerequisites...)
 	for workflow, want := range map[string][]string{
 		"ci.yml":      slices.DeleteFunc(stepsOf(t, "test-all"), func(step string) bool { return slices.Contains(others, step) }),
 		"nightly.yml": stepsOf(t, "test-nightly"),
@@ -104,6 +148,9 @@ func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
 		matrix := workflowSteps.FindString(readFile(t, ".github/workflows/"+workflow))
 		_, list, _ := strings.Cut(matrix, "[")
 		got := slices.DeleteFunc(targetName.FindAllString(list, -1), func(step string) bool { return step == "test" })
+		if workflow == "release.yml" { // its jobs use targets that group the gate's steps
+			got, want = loggedSteps(dryRun(t, got...)), loggedSteps(dryRun(t, want...))
+		}
 		slices.Sort(got)
 		slices.Sort(want)
 		if len(want) == 0 || !slices.Equal(got, want) {
@@ -121,13 +168,17 @@ func TestOnlyCIGivesASecondTry(t *testing.T) {
 	}
 }
 
+// prerequisites are the steps that only download or build.
+var prerequisites = []string{"downloads", "suite-downloads", "build-race", "compile-race", "tools", "host-release", "compile-suites"}
+
 var (
+	makeOption    = regexp.MustCompile(`(?m)^(\w+) *\?=`)
 	makeInclude   = regexp.MustCompile(`(?m)^include (.+)`)
 	makeRule      = regexp.MustCompile(`(?m)^([a-z0-9-]+):.*((?:\n\t.*)*)`)
-	runnerStages  = regexp.MustCompile(`runner stages (.*)`)
+	runnerStages  = regexp.MustCompile(`runner (?:stages|gate) (.*)`)
 	runnerStep    = regexp.MustCompile(`runner step (?:-real-time )?(\S+)`)
 	workflowSteps = regexp.MustCompile(` steps: \[[^\]]+\]`)
-	targetName    = regexp.MustCompile(`[a-z][a-z0-9-]*`)
+	targetName    = regexp.MustCompile(`[A-Za-z][\w-]*`)
 	goTest        = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
 	searchCommand = regexp.MustCompile(`runner step .*(fuzz\.sh|repeat\.sh| -fuzz| -shuffle|TRUNKLINE_SOAK_TIME=)`)
 	fixedSeed     = regexp.MustCompile(`TRUNKLINE_SEED=\d`)
@@ -167,7 +218,8 @@ func stepsOf(t *testing.T, target string) (steps []string) {
 
 // longSteps returns the steps that a release has in addition to those of test-all.
 func longSteps(t *testing.T) []string {
-	return stepsOf(t, "test-release")[len(stepsOf(t, "test-all")):]
+	common := stepsOf(t, "test-all")
+	return slices.DeleteFunc(stepsOf(t, "test-release"), func(step string) bool { return slices.Contains(common, step) })
 }
 
 // loggedSteps returns the names of the logs that some commands write.
