@@ -18,7 +18,7 @@ import (
 // sharedHost is the name of a webCluster. Its certificate also covers the neighbouring names, for routes.
 const sharedHost = "edge.web.test"
 
-// roomHosts is the route of docs/build/processes.md, which a webCluster's certificate covers too.
+// roomHosts is the route of examples/notebooks, which a webCluster's certificate covers too.
 const roomHosts = "*.notes.example.com"
 
 // webCluster is two nodes with TLS. Clients use one and agents the other, so each request crosses a link.

@@ -16,11 +16,13 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// notebooksPage is the text of docs/build/processes.md.
+const notebooksExample = "../../examples/notebooks"
+
+// notebooksPage is the text of the example's README.
 type notebooksPage string
 
 func readNotebooksPage(t *testing.T) notebooksPage {
-	text, err := os.ReadFile("../../docs/build/processes.md")
+	text, err := os.ReadFile(filepath.Join(notebooksExample, "README.md"))
 	harness.Check(t, err)
 	return notebooksPage(text)
 }
@@ -30,17 +32,19 @@ func (p notebooksPage) command(t *testing.T, text string) []string {
 	t.Helper()
 	match := regexp.MustCompile(`(?m)^trunkline (.*` + regexp.QuoteMeta(text) + `.*)$`).FindStringSubmatch(string(p))
 	if match == nil {
-		t.Fatalf("processes.md has no command with %q", text)
+		t.Fatalf("the README of examples/notebooks has no command with %q", text)
 	}
 	return strings.Fields(strings.ReplaceAll(match[1], "'", ""))
 }
 
-// writeFiles saves each code block that begins with a file's name in a comment.
-func (p notebooksPage) writeFiles(t *testing.T, dir string) {
-	for _, block := range regexp.MustCompile("(?s)```\\w+\n# (\\S+)\n(.*?)```").FindAllStringSubmatch(string(p), -1) {
-		file := filepath.Join(dir, block[1])
+// copyNotebookFiles names its files, so that it leaves out the rooms of anyone who has run the example.
+func copyNotebookFiles(t *testing.T, dir string) {
+	for _, name := range []string{"app.py", ".streamlit/config.toml", "jupyter_rooms.py"} {
+		text, err := os.ReadFile(filepath.Join(notebooksExample, name))
+		harness.Check(t, err)
+		file := filepath.Join(dir, name)
 		harness.Check(t, os.MkdirAll(filepath.Dir(file), 0o700))
-		harness.Check(t, os.WriteFile(file, []byte(block[2]), 0o600))
+		harness.Check(t, os.WriteFile(file, text, 0o600))
 	}
 }
 
@@ -54,10 +58,10 @@ type notebookSite struct {
 	agent   *harness.Process
 }
 
-// startAgent runs a command of the page beside the page's files.
-func (s *notebookSite) startAgent(page notebooksPage, args []string, node *harness.Node) {
+// startAgent runs a command of the page in a copy of the example.
+func (s *notebookSite) startAgent(args []string, node *harness.Node) {
 	s.dir = s.t.TempDir()
-	page.writeFiles(s.t, s.dir)
+	copyNotebookFiles(s.t, s.dir)
 	secretFile := filepath.Join(s.dir, "app.secret")
 	harness.Check(s.t, os.WriteFile(secretFile, []byte(s.app.Secret), 0o600))
 	args = slices.Insert(args, 1, "--app-secret-file", secretFile, "--node", node.Tunnel, "--start-timeout", harness.Timeout.String())

@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The tests of this file follow docs/build/processes.md. They are not parallel, because Python and Chromium keep the processors busy,
+// The tests of this file follow examples/notebooks. They are not parallel, because Python and Chromium keep the processors busy,
 // and other tests would miss their heartbeats.
 
 const streamlitUpload = `(() => {
@@ -39,7 +39,7 @@ func TestStreamlitRoomsOpenByLink(t *testing.T) {
 	node := harness.NewLocalDev(t, page.command(t, "dev ")[1:]...).Start()
 	_, port, _ := net.SplitHostPort(node.Client)
 	site := &notebookSite{t: t, app: harness.DevApp, origin: "http://*.localhost:" + port}
-	site.startAgent(page, page.command(t, "streamlit run"), node)
+	site.startAgent(page.command(t, "streamlit run"), node)
 	site.browser = harness.StartBrowserOn(t, nil, resolveOnly("*.localhost", node))
 	harness.WaitFor(t, "the agent to attach", func() bool { return len(node.Backends(site.app)) > 0 })
 	printed, err := node.CLI(append(page.command(t, "token --user"), "--admin", node.Admin)...)
@@ -122,7 +122,7 @@ func startLabSite(t *testing.T) labSite {
 	harness.Check(t, err)
 	site := &notebookSite{t: t, app: app, origin: "https://" + roomHosts}
 	args := slices.Insert(page.command(t, "jupyter-lab"), 1, "--idle", "4s")
-	site.startAgent(page, append(args, "--allow-root"), cluster.owner)
+	site.startAgent(append(args, "--allow-root"), cluster.owner)
 	site.browser = harness.StartBrowserOn(t, nil, "--ignore-certificate-errors", resolveOnly(roomHosts, cluster.entry))
 	harness.WaitFor(t, "the agent to attach", func() bool { return len(cluster.entry.Backends(app)) > 0 })
 	return labSite{site, cluster}

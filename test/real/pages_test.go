@@ -72,13 +72,13 @@ func startNodeServer(t *testing.T, file string, env ...string) string {
 	return "ws://" + ip + ":13000"
 }
 
-// documentedClient returns the expression with which docs/build/agent.md connects a library's client.
-func documentedClient(t *testing.T, library string) string {
-	page, err := os.ReadFile("../../docs/build/agent.md")
+// documentedClient returns the expression with which a page in docs connects a library's client.
+func documentedClient(t *testing.T, file, library string) string {
+	page, err := os.ReadFile("../../docs/" + file)
 	harness.Check(t, err)
 	match := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(library) + " .*?`([^`]*://NODE[^`]*)`").FindSubmatch(page)
 	if match == nil {
-		t.Fatalf("agent.md has no client for %s", library)
+		t.Fatalf("%s has no client for %s", file, library)
 	}
 	return strings.NewReplacer("NODE", sharedHost, "ROOM", "hall", "TOKEN", `" + token + "`).Replace(string(match[1]))
 }
@@ -97,7 +97,7 @@ func (p foreignPage) testColyseus(t *testing.T) {
 	p.cluster.addRoute(t, app, "colyseus.web.test", "--room", "query:room")
 	p.cluster.addRoute(t, app, "colyseus-login.web.test", "--room", "query:room", "--login", "server")
 	for at, client := range map[entrance]string{
-		roomPath:   documentedClient(t, "Colyseus"),
+		roomPath:   documentedClient(t, "reference/agent.md", "Colyseus"),
 		tokenRoute: `new Client("wss://colyseus.web.test?room=hall&token=" + token)`,
 		loginRoute: `new Client("wss://colyseus-login.web.test?room=hall")`,
 	} {
@@ -122,7 +122,7 @@ return await ask(false) + " " + await ask(true);`
 func (p foreignPage) testSocketIO(t *testing.T) {
 	const want = "polling websocket"
 	p.load(t, "socket.io-client/dist/socket.io.js")
-	documented := documentedClient(t, "Socket.IO")
+	documented := documentedClient(t, "build/agent.md", "Socket.IO")
 	t.Run("default settings", func(t *testing.T) {
 		_, token := p.cluster.addApp(t, startNodeServer(t, "pages_socketio.mjs"))
 		p.expect(t, token, fmt.Sprintf(socketIOScript, "{}", documented), want)
