@@ -14,7 +14,7 @@ import (
 
 // Proves rule 24.7.
 func TestRunbookBackupRotationAndRestore(t *testing.T) {
-	p := openRunbook(t, "backup.md", "## Back up the cluster", "## Recover from lost quorum")
+	p := openRunbook(t, "snapshots.md", "", "")
 	nodes, app := p.startCluster("")
 	n, others := nodes[1], harness.Cluster{nodes[0], nodes[2]}
 	harness.Backend{App: app, Name: "b"}.Attach(t, n)
@@ -78,7 +78,7 @@ func TestRunbookLostQuorum(t *testing.T) {
 }
 
 func TestRunbookLeaveRemoveAndRevoke(t *testing.T) {
-	p := openRunbook(t, "join.md", "## Remove a node", "## Try a cluster locally") // `trunkline dev` has fixed ports
+	p := openRunbook(t, "join.md", "## Remove a node", "")
 	nodes, _ := p.startCluster("")
 	n, last := nodes[1], nodes[2]
 	p.run(last, "trunkline leave", "edge-3", "left")
