@@ -24,7 +24,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
-// recipe follows docs/operations/database.md, with the page's own text.
+// recipe follows docs/operations/standby.md, with the page's own text.
 type recipe struct {
 	t       *testing.T
 	page    string
@@ -171,7 +171,7 @@ func (g *game) expectAllStored(finishLoad func()) {
 func TestPromotedStandbyHasEverythingAcknowledged(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)
-	page, err := os.ReadFile("../../docs/operations/database.md")
+	page, err := os.ReadFile("../../docs/operations/standby.md")
 	harness.Check(t, err)
 	r := &recipe{t: t, page: string(page), servers: map[string]*pgtest.Server{}, admins: map[string]*sql.DB{}}
 	r.startPrimary("fra")
