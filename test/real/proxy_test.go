@@ -94,14 +94,14 @@ func (p proxy) HTTPClient(t *testing.T, from string) *http.Client {
 	return &http.Client{Transport: transport, Timeout: harness.Timeout}
 }
 
-// recipe returns the code block of network.md that begins with the given lines, without them.
+// recipe returns the code block of proxies.md that begins with the given lines, without them.
 func recipe(t *testing.T, start string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/operations/network.md")
+	page, err := os.ReadFile("../../docs/operations/proxies.md")
 	harness.Check(t, err)
 	_, rest, ok := strings.Cut(string(page), "```\n"+start+"\n")
 	if !ok {
-		t.Fatalf("network.md has no block that begins with %q", start)
+		t.Fatalf("proxies.md has no block that begins with %q", start)
 	}
 	block, _, _ := strings.Cut(rest, "```")
 	return block
