@@ -16,9 +16,9 @@ import (
 )
 
 // Rule 30.1: A node stores no game data. Messages appear in none of its files or logs.
-// [security.md](docs/operations/security.md#files-on-a-node) lists every file.
+// [Stored data](docs/reference/stored-data.md#files-on-a-node) lists every file.
 //
-// Forwarded messages must never reach the disk, and docs/operations/security.md must list every file in the data directory.
+// Forwarded messages must never reach the disk, and docs/reference/stored-data.md must list every file in the data directory.
 func TestNoGameDataIsStored(t *testing.T) {
 	t.Parallel()
 	const payload, nickname = "canary-move-pawn-e4", "canary-nickname"
@@ -65,14 +65,14 @@ func TestNoGameDataIsStored(t *testing.T) {
 	checkDocumentedFiles(t, files)
 }
 
-// checkDocumentedFiles checks that docs/operations/security.md lists exactly the given files.
+// checkDocumentedFiles checks that docs/reference/stored-data.md lists exactly the given files.
 func checkDocumentedFiles(t *testing.T, files map[string]bool) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(repository, "docs/operations/security.md"))
+	page, err := os.ReadFile(filepath.Join(repository, "docs/reference/stored-data.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "### Files on a node")
+	_, section, _ := strings.Cut(string(page), "## Files on a node")
 	section, _, _ = strings.Cut(section, "\n#")
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)`").FindAllStringSubmatch(section, -1) {
 		found := false
@@ -83,11 +83,11 @@ func checkDocumentedFiles(t *testing.T, files map[string]bool) {
 			}
 		}
 		if !found {
-			t.Errorf("docs/operations/security.md lists %s, which does not exist", row[1])
+			t.Errorf("docs/reference/stored-data.md lists %s, which does not exist", row[1])
 		}
 	}
 	for file := range files {
-		t.Errorf("docs/operations/security.md lacks %s", file)
+		t.Errorf("docs/reference/stored-data.md lacks %s", file)
 	}
 }
 
