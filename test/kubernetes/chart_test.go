@@ -25,7 +25,7 @@ var releases = []string{"414f93e5", "2b01da55", "ece932e9", "40b94997", "d778872
 
 // example returns a file with the values that the manual shows under the given name.
 func example(t *testing.T, name string) string {
-	_, rest, found := strings.Cut(readFile(t, "../../docs/build/containers.md"), "```yaml\n# "+name+"\n")
+	_, rest, found := strings.Cut(readFile(t, "../../docs/operations/kubernetes.md"), "```yaml\n# "+name+"\n")
 	if !found {
 		t.Fatalf("the manual has no example %s", name)
 	}
