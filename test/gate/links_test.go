@@ -59,6 +59,8 @@ func TestReleasedAddressesResolve(t *testing.T) {
 		operations/agents.md operations/alerts.md operations/anycast.md operations/backup.md operations/certificates.md
 		operations/install.md#javascript-packages operations/install.md#with-npm operations/join.md operations/kubernetes.md
 		operations/lost-quorum.md operations/ports-and-firewall.md operations/security.md operations/standby.md operations/upgrade.md
+		operations/anycast.md#anycast operations/backup.md#recover-from-lost-quorum operations/join.md#sizing build/containers.md#kubernetes
+		operations/network.md#ports-and-firewall operations/network.md#tls-certificates operations/security.md#threat-model
 		reference/close-codes.md reference/configuration.md reference/performance.md#the-shooter-under-packet-loss reference/text-files.md`) {
 		file, anchor, _ := strings.Cut(address, "#")
 		page := readFile(t, "docs/"+file)
