@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// Rule operators.3: The [scaling signal](docs/operations/backends.md#autoscaling) counts the waiting clients of all nodes, and outlasts
+// Rule operators.3: The [scaling signal](docs/operations/autoscaling.md) counts the waiting clients of all nodes, and outlasts
 // their wait. It costs an idle cluster no call.
 func TestAppScalesFromZero(t *testing.T) {
 	t.Parallel()

@@ -1,4 +1,4 @@
-# docs/build/containers.md#kubernetes has examples for these values.
+# docs/operations/kubernetes.md has examples for these values.
 
 # Number of nodes. Three tolerate one failure, and five tolerate two.
 replicas: 3
