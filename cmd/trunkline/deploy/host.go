@@ -93,11 +93,16 @@ func (h *host) query(result any, words ...string) error {
 }
 
 func (h *host) sshArguments() []string {
-	arguments := []string{"-T", "-o", "ConnectTimeout=15", "-o", "ServerAliveInterval=10", "-o", "ServerAliveCountMax=3"}
+	arguments := []string{"-o", "ConnectTimeout=15", "-o", "ServerAliveInterval=10", "-o", "ServerAliveCountMax=3"}
 	if h.port != "" {
 		arguments = append(arguments, "-p", h.port)
 	}
 	return append(arguments, h.destination())
+}
+
+// ssh returns a command that runs a program on the host as root. It has no terminal unless the options have -t.
+func (h *host) ssh(ctx context.Context, options []string, words ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "ssh", slices.Concat([]string{"-T"}, options, h.sshArguments(), []string{asRoot(words...)})...)
 }
 
 // resolve sets the address, unless the file has it, to the one that ssh would dial.
@@ -132,8 +137,11 @@ func (h *host) resolve(ctx context.Context) error {
 
 // connect opens the session, and takes the host's lock unless the access is read-only.
 func (h *host) connect(ctx context.Context, a access, say progress) (err error) {
-	h.shell, err = openShell(ctx, exec.CommandContext(ctx, "ssh", append(h.sshArguments(), asRoot)...))
-	if err != nil {
+	cmd := h.ssh(ctx, nil, "bash", "-s")
+	if a == readOnly { // logs compress well, and /run is in memory, so it has space when the disk is full
+		cmd = h.ssh(ctx, []string{"-C"}, "bash", "-s", "/run")
+	}
+	if h.shell, err = openShell(ctx, cmd); err != nil {
 		return err
 	}
 	if a == readOnly {

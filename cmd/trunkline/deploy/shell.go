@@ -25,9 +25,17 @@ const (
 	idleLimit, heartbeat = time.Minute, 10 * time.Second
 	// maxLogLines limits how much of a failed step's output an error shows.
 	maxLogLines = 40
-
-	asRoot = `sh -c 'if [ "$(id -u)" = 0 ]; then exec bash -s; else exec sudo -n bash -s; fi'`
 )
+
+// asRoot returns the command line with which a host's login shell runs a program as root, with exactly these arguments.
+func asRoot(words ...string) string {
+	line := `sh -c 'if [ "$(id -u)" = 0 ]; then exec "$@"; else exec sudo -n "$@"; fi' sh`
+	escape := strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`) // fish interprets a backslash even in single quotes
+	for _, word := range words {
+		line += " '" + escape.Replace(word) + "'"
+	}
+	return line
+}
 
 // errDisconnected means that a step's result is unknown. The host finishes the step regardless.
 var errDisconnected = errors.New("the SSH connection failed")

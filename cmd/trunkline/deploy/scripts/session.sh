@@ -2,6 +2,8 @@
 # Runs the functions of the other scripts on request. Bash reads all scripts and then the requests from standard input, so a secret in a
 # request reaches no command line as long as it is passed only to builtins.
 
+scratch=${1:-/var/tmp} # where the session has its temporary directory
+
 fail() { echo "$*" >&2; exit 1; }
 
 # quietly COMMAND... prints the command's output only if it fails.
@@ -34,7 +36,7 @@ serve() {
   export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
   umask 022
   trap '' HUP PIPE # a step must not stop halfway
-  work=$(mktemp -d /var/tmp/game-deploy.XXXXXX) && cd / && exec 9>/run/game-deploy.lock || exit
+  work=$(mktemp -d "$scratch/game-deploy.XXXXXX") && cd / && exec 9>/run/game-deploy.lock || exit
   trap 'rm -rf "$work"' EXIT
 
   while read -r -t "$2" -a words; do
