@@ -39,7 +39,11 @@ type reportFlags struct {
 	appSecretFlag
 	appFilter
 	outputFlags
-	CSV   bool            `name:"csv" help:"Whether to print CSV instead of text."`
+	CSV bool `name:"csv" help:"Whether to print CSV instead of text."`
+	rangeFlags
+}
+
+type rangeFlags struct {
 	Since server.Duration `help:"Length of the range, such as 90m or 30d." placeholder:"TIME" zero:"invalid"`
 	From  timeFlag        `help:"Start of the range: a date (UTC), a local time such as 14:05 or '2026-03-14 14:05', or RFC 3339." placeholder:"DATE"`
 	To    timeFlag        `help:"End of the range, in the format of --from. Default: now." placeholder:"DATE"`
@@ -48,10 +52,15 @@ type reportFlags struct {
 // check rejects flags that exclude each other, and returns the time range that --from, --to and --since give. A zero time selects the
 // node's default.
 func (f *reportFlags) check() (from, to time.Time, err error) {
+	if f.JSON && f.CSV {
+		return from, to, usageErrorf("--json and --csv are mutually exclusive; remove one of them")
+	}
+	return f.timeRange()
+}
+
+func (f *rangeFlags) timeRange() (from, to time.Time, err error) {
 	from, to = f.From.time, f.To.time
 	switch {
-	case f.JSON && f.CSV:
-		err = usageErrorf("--json and --csv are mutually exclusive; remove one of them")
 	case f.Since != 0 && !from.IsZero():
 		err = usageErrorf("--since and --from are mutually exclusive; remove one of them")
 	case f.Since != 0:

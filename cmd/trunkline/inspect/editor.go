@@ -40,7 +40,7 @@ func DraftInEditor(text []byte, revision string, edit func(path string) error) (
 func RunEditor(path string) error {
 	editor := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")))
 	if editor == "" {
-		if !isTerminal(os.Stdin) || !isTerminal(os.Stdout) {
+		if !IsTerminal(os.Stdin) || !IsTerminal(os.Stdout) {
 			return errors.New("there is no terminal for an editor; set $EDITOR, or pass --file and --revision")
 		}
 		editor = "vi"
@@ -58,7 +58,8 @@ func RunEditor(path string) error {
 	return nil
 }
 
-func isTerminal(file *os.File) bool {
+// IsTerminal reports whether a user can interact with a program through the file.
+func IsTerminal(file *os.File) bool {
 	info, err := file.Stat()
 	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
 		return false

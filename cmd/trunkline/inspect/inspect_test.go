@@ -142,7 +142,7 @@ func TestNullDeviceIsNotATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = null.Close() }()
-	if runtime.GOOS != "windows" && isTerminal(null) {
+	if runtime.GOOS != "windows" && IsTerminal(null) {
 		t.Error("a script would wait for vi")
 	}
 }
