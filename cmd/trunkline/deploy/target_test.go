@@ -1,0 +1,98 @@
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+// fakeSSH runs its command locally. A host's name is the state of its node, or "down", and the node's ID is that name with "node-".
+const fakeSSH = `#!/usr/bin/env bash
+export HOST=${*: -2:1}
+if [ "$HOST" = down ]; then echo "Connection timed out" >&2; exit 255; fi
+if [[ ${!#} != *"'bash' '-s'"* ]]; then exec sh -c "${!#}"; fi
+export OVERRIDES='identify_node() { fact config echo "node-id: node-$HOST"; }; node_readiness() { echo "${HOST%[0-9]}"; }'
+exec bash -s < <(sed -u -e 's|/run/game-deploy.lock|/dev/null|' -e '/^serve [A-Z0-9]* [0-9]*$/ { s/^/eval "$OVERRIDES"; /; q; }'; exec cat)
+`
+
+// fakeTarget lists hosts of fakeSSH, on which trunkline is the given script.
+func fakeTarget(t *testing.T, trunkline string, hosts ...string) (target Target, warnings *[]string) {
+	testenv.NeedTools(t, "bash")
+	dir, text := t.TempDir(), "domain: game.example.com\nemail: you@example.com\nhosts:\n"
+	for i, name := range hosts {
+		text += fmt.Sprintf("  - { ssh: %s, region: r%d }\n", name, i)
+	}
+	for name, text := range map[string]string{"ssh": fakeSSH, "id": "#!/bin/sh\necho 0", "trunkline": "#!/bin/sh\n" + trunkline, "deploy.yaml": text} {
+		testenv.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755))
+	}
+	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+	warnings = new([]string)
+	return Target{File: filepath.Join(dir, "deploy.yaml"), Warn: func(message string) { *warnings = append(*warnings, message) }}, warnings
+}
+
+func TestCommandGoesToAHostWithANode(t *testing.T) {
+	for _, c := range []struct {
+		hosts, flag, want string
+		warnings          int
+	}{
+		{"down stopped running ready1 ready2", "", "ready1", 1},
+		{"ready down", "", "ready", 0},
+		{"stopped running1 running2 down", "", "running1", 1},
+		{"down ready stopped", "stopped", "stopped", 0},
+		{"down ready1 ready2", "R2", "ready2", 0},
+		{"down ready1 ready2", "node-ready2", "ready2", 1},
+		{"down stopped", "", "no reachable host has a running node", 1},
+		{"down ready", "down", "down (line 4): the SSH connection failed: Connection timed out", 0},
+		{"ready stopped", "typo", `no reachable host matches --host "typo"; choose from node-ready (ready), node-stopped (stopped)`, 0},
+		{"down down", "", "no host is reachable", 2},
+	} {
+		target, warnings := fakeTarget(t, "", strings.Fields(c.hosts)...)
+		target.Host = c.flag
+		h, err := target.choose(t.Context())
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = h.name
+		}
+		if !strings.HasPrefix(got, c.want) || len(*warnings) != c.warnings {
+			t.Errorf("%s with --host %q: got %q and the warnings %q, want %q", c.hosts, c.flag, got, *warnings, c.want)
+		}
+	}
+}
+
+func TestAdminPassesArgumentsStreamsAndStatus(t *testing.T) {
+	target, _ := fakeTarget(t, `printf '%s\0' "$HOST" "$@"; cat; echo problem >&2; exit 3`, "down", "ready")
+	args := []string{"a b", "", `it's "so"`, "$HOME `id` $(id)", `\ \\ \'`, "*", "line\nbreak", "; exit 9", "-t", "é\xff"}
+	var out, errOut strings.Builder
+	status, err := Admin(t.Context(), target, args, Streams{In: strings.NewReader("~.\r\ninput"), Out: &out, Err: &errOut})
+	want := slices.Concat([]string{"ready"}, args, []string{"~.\r\ninput"})
+	if got := strings.Split(out.String(), "\x00"); !slices.Equal(got, want) || errOut.String() != "problem\n" || status != 3 || err != nil {
+		t.Errorf("got %q, %q, status %d, %v", got, &errOut, status, err)
+	}
+}
+
+func TestAdminIsNotRepeatedAfterALostConnection(t *testing.T) {
+	target, _ := fakeTarget(t, `echo "$HOST"; exit 255`, "ready1", "ready2")
+	var out strings.Builder
+	if _, err := Admin(t.Context(), target, []string{"leave"}, Streams{Out: &out}); out.String() != "ready1\n" || !strings.Contains(fmt.Sprint(err), "check its effect") {
+		t.Errorf("got %q, %v", &out, err)
+	}
+}
+
+func TestConsoleExplainsWhyItHasNoLink(t *testing.T) {
+	for script, want := range map[string]string{
+		`echo "cannot reach a node" >&2; exit 1`:             "open the console: cannot reach a node",
+		`echo Welcome; echo "http://127.0.0.1:7180/#once=a"`: "no admin socket",
+		`echo "http://127.0.0.1:$4/#once=a"; exec sleep 600`: "AllowTcpForwarding", // fakeSSH forwards nothing
+	} {
+		target, _ := fakeTarget(t, script, "ready")
+		err := Console(t.Context(), target, 0, func(link string) error { return fmt.Errorf("showed %s", link) })
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v", script, err)
+		}
+	}
+}
