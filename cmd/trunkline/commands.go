@@ -10,6 +10,7 @@ type commands struct {
 	Deploy   deployCommand   `cmd:"" help:"Put a game on the hosts in its deploy.yaml, over SSH."`
 	Rollback rollbackCommand `cmd:"" help:"Return a deployed game to its previous release."`
 	Restore  restoreCommand  `cmd:"" help:"Return a deployed game to a backup, on its running hosts or on blank ones."`
+	Live     liveCommand     `cmd:"" help:"Watch and administer a deployed game, over SSH."`
 
 	Keygen keygenCommand `cmd:"" help:"Generate a cluster key file."`
 

@@ -51,6 +51,11 @@ type cli struct {
 // usageError is an error in the flags or arguments of a command. It results in exit status 2.
 type usageError struct{ error }
 
+// exitStatus ends a command with the status of another program, which has printed its own error.
+type exitStatus int
+
+func (s exitStatus) Error() string { return fmt.Sprint("exit status ", int(s)) }
+
 func usageErrorf(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 func main() {
@@ -71,7 +76,7 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	case "demo", "drill", "rollout":
 		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the command before it has cleaned up
 		fallthrough
-	case "dev", "connect", "agent", "deploy", "rollback", "restore", "rooms call":
+	case "dev", "connect", "agent", "deploy", "rollback", "restore", "rooms call", "live logs", "live console", "live admin":
 		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			signal.Notify(signals, syscall.SIGHUP)
 		}
@@ -146,6 +151,9 @@ func expandAliases(args []string) []string {
 func reportError(w *cli, err error) int {
 	if err == nil {
 		return exitOK
+	}
+	if status, ok := errors.AsType[exitStatus](err); ok {
+		return int(status)
 	}
 	_, _ = fmt.Fprintln(w.stderr, "trunkline:", escapeControls(err.Error()))
 	if usage, ok := errors.AsType[usageError](err); ok {

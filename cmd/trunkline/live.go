@@ -1,0 +1,29 @@
+package main
+
+import (
+	"os"
+
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/deploy"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/inspect"
+)
+
+type liveCommand struct {
+	Logs    liveLogsCommand    `cmd:"" help:"Show or follow the logs of a deployed game, merged from all hosts."`
+	Console liveConsoleCommand `cmd:"" help:"Open a deployed game's console in a browser."`
+	Admin   liveAdminCommand   `cmd:"" help:"Run an admin command, such as 'rooms why ROOM', on a deployed game."`
+}
+
+// targetFlags select a deployed game's hosts.
+type targetFlags struct {
+	File string `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+	Host string `help:"SSH name, address, region or node name of the host to use." placeholder:"NAME"`
+}
+
+func (f targetFlags) target(w *cli) deploy.Target {
+	return deploy.Target{File: f.File, Host: f.Host, Warn: w.warn}
+}
+
+func isTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
+	return ok && inspect.IsTerminal(file)
+}
