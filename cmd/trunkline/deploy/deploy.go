@@ -29,6 +29,10 @@
 //	backups.go     the daily backup
 //	bucket.go      its copy in an S3 bucket
 //	restore.go     restoring one, which restore_source.go finds
+//	target.go      the hosts that a command for a live game uses
+//	admin.go       running an admin command on one of them
+//	console.go     forwarding its console
+//	logs.go        merging and following their logs; the files logs_*.go read and filter them
 //
 // [Run], [Rollback] and [Restore] own the package's goroutines, which end when they return.
 package deploy
