@@ -49,7 +49,7 @@ func (f *fakeLog) older() ([]LogEntry, time.Time, error) {
 }
 
 func (f *fakeLog) newer() (lines []LogEntry, err error) {
-	time.Sleep(f.delay)
+	time.Sleep(f.delay) // a slow host, in fake time
 	f.delay = 0
 	if len(f.future) == 0 {
 		return nil, f.err
