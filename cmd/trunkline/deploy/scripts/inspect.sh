@@ -29,6 +29,11 @@ list_releases() {
 # inspect ADDRESS
 inspect() {
   check_system
+  describe_host "$1"
+}
+
+# describe_host ADDRESS
+describe_host() {
   fact architecture dpkg --print-architecture
   fact hostname hostname
   fact addresses hostname -I
