@@ -1,0 +1,142 @@
+package deploy
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+const liveRelease = "20270104-120000"
+
+// healthyStatus has a host for each role. Their names are a, b and so on.
+func healthyStatus(roles ...CopyRole) Status {
+	now := time.Date(2027, 1, 4, 13, 0, 0, 0, time.UTC)
+	s := Status{
+		Time: now, Release: liveRelease, Cluster: &ClusterStatus{Voters: len(roles), VotersUp: len(roles)}, Database: &DatabaseStatus{},
+		Certificates: []CertificateStatus{{Certificate: admin.Certificate{Names: []string{"game.example.com"}, Expires: now.AddDate(0, 0, 8)}}},
+	}
+	for i, role := range roles {
+		name := string(rune('a' + i))
+		s.Hosts = append(s.Hosts, HostStatus{
+			Name: name, Node: &NodeStatus{ID: name + "-1", State: NodeReady}, Release: liveRelease, Processes: 1, Copy: role,
+			Backups: &BackupStatus{AgeSeconds: 60}, Disks: []Disk{{"/", 20 << 30, 3 << 30, 1000, 500}}, login: hostLine{user: "root", name: name},
+		})
+		s.Backends = append(s.Backends, BackendStatus{Name: liveRelease + "-" + name + "-1", Release: liveRelease, NodeID: name + "-1", State: BackendUp})
+		if role != "" {
+			s.Database.Copies++
+		}
+	}
+	return s
+}
+
+func loseHost(s *Status, i int) {
+	h := s.Hosts[i]
+	s.Hosts[i] = HostStatus{Name: h.Name, Error: "timed out", login: h.login}
+	if h.Copy != "" {
+		s.Hosts[i].Copy = CopyUnknown
+	}
+	s.OtherNodes = append(s.OtherNodes, NodeStatus{ID: h.Node.ID, State: NodeDown})
+	s.Backends[i].State = BackendDown
+	s.Cluster.VotersUp--
+	s.Cluster.Unreachable = append(s.Cluster.Unreachable, admin.NodePair{From: "b-1", To: h.Node.ID})
+}
+
+func failQueries(s *Status) {
+	for i := range s.Hosts {
+		if s.Hosts[i].Error == "" {
+			s.Hosts[i].DatabaseError = "refused"
+		}
+	}
+}
+
+func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
+	single, external := []CopyRole{CopyPrimary}, []CopyRole{""}
+	three, replicated := []CopyRole{CopyPrimary, "", ""}, []CopyRole{CopyPrimary, CopySynchronous, ""}
+	for _, c := range []struct {
+		name      string
+		roles     []CopyRole
+		change    func(s *Status)
+		want, fix string // the codes with their hosts, and a part of any fix
+	}{
+		{"new single host", single, func(*Status) {}, "", ""},
+		{"DATABASE_URL", external, func(*Status) {}, "", ""},
+		{"three hosts with one copy", three, func(*Status) {}, "", ""},
+		{"replicated", replicated, func(*Status) {}, "", ""},
+		{"backups off", single, func(s *Status) { s.Hosts[0].Backups = nil }, "", ""},
+
+		{"only host down", external, func(s *Status) { loseHost(s, 0) }, "host-unreachable@a", "npm run restore"},
+		{"plain host down", three, func(s *Status) { loseHost(s, 2) }, "host-unreachable@c", "npm run deploy"},
+		{"database's host down", three, func(s *Status) { loseHost(s, 0); failQueries(s) }, "host-unreachable@a database-down", "#restore-a-deployed-game"},
+		{"standby's host down", replicated, func(s *Status) { loseHost(s, 1) }, "host-unreachable@b no-standby", "#replace-a-database-host"},
+		{"two hosts down", three, func(s *Status) { loseHost(s, 1); loseHost(s, 2) }, "host-unreachable@b host-unreachable@c no-quorum", "#recover-from-lost-quorum"},
+		{"all hosts down", three, func(s *Status) { loseHost(s, 0); loseHost(s, 1); loseHost(s, 2); s.Database, s.Hosts[0].Copy = nil, "" },
+			"host-unreachable@a host-unreachable@b host-unreachable@c", "'ssh root@a'"},
+
+		{"low disk", single, func(s *Status) { s.Hosts[0].Disks[0].Free = 1 << 30 }, "disk-low@a", "ssh root@a du"},
+		{"large disk", single, func(s *Status) { s.Hosts[0].Disks[0] = Disk{"/", 1000 << 30, 50 << 30, 0, 0} }, "", ""},
+		{"few inodes", single, func(s *Status) { s.Hosts[0].Disks[0].FreeInodes = 10 }, "disk-low@a", "--inodes"},
+
+		{"own database down", single, func(s *Status) { failQueries(s); s.Hosts[0].Copy = CopyDown }, "database-down", "/var/log/postgresql on a"},
+		{"user's database down", external, failQueries, "database-down", "deploy.env"},
+		{"one host without database", three, func(s *Status) { s.Hosts[1].DatabaseError = "timeout" }, "database-unreachable@b", "firewall"},
+		{"no primary", replicated, func(s *Status) { failQueries(s); s.Hosts[0].Copy, s.Hosts[1].Copy = CopyDown, CopyNotReplicating },
+			"database-down copy-down@a", "#if-two-hosts-are-lost"},
+		{"standby stuck", replicated, func(s *Status) { s.Hosts[1].Copy = CopyNotReplicating }, "copy-not-replicating@b no-standby", "reinit game --force b-1"},
+		{"standby catching up", replicated, func(s *Status) { s.Hosts[1].Copy = CopyStandby }, "no-standby", "patronictl"},
+		{"etcd down", replicated, func(s *Status) { s.Hosts[2].EtcdFails = true }, "etcd-failing@c", "-u game-etcd"},
+
+		{"node down", single, func(s *Status) {
+			s.Hosts[0].Node.State, s.Cluster, s.Backends = NodeDown, nil, nil
+			s.Hosts[0].login = hostLine{user: "admin", name: "a", port: "2222"}
+		}, "node-down@a", "ssh -p 2222 admin@a sudo systemctl restart trunkline"},
+		{"node not ready", three, func(s *Status) { s.Hosts[1].Node.State = NodeNotReady }, "node-not-ready@b", "trunkline status"},
+		{"wrong clock", three, func(s *Status) { s.Hosts[1].Node.ClockAheadMillis = -20000 }, "clock-wrong@b", "timedatectl"},
+		{"partition", three, func(s *Status) { s.Cluster.Unreachable = []admin.NodePair{{From: "a-1", To: "c-1"}} }, "nodes-partitioned", "firewall"},
+		{"unlisted node up", single, func(s *Status) { s.OtherNodes = []NodeStatus{{ID: "x-1", State: NodeUp}} }, "", ""},
+		{"unlisted node down", three, func(s *Status) { s.OtherNodes = []NodeStatus{{ID: "x-1", State: NodeDown}} }, "node-gone", "force-remove x-1"},
+
+		{"never deployed", external, func(s *Status) { *s = Status{Hosts: []HostStatus{{Name: "a"}}} }, "not-deployed@a", "npm run deploy"},
+		{"missed release", three, func(s *Status) { s.Release = "20270105-120000"; s.Hosts = s.Hosts[:1] }, "release-differs@a", "Repeat"},
+		{"interrupted deploy", single, func(s *Status) { s.Hosts[0].Unfinished = "20270105-120000" }, "release-unfinished@a", "Repeat"},
+		{"interrupted restore", single, func(s *Status) { s.Hosts[0].Restoring, s.Backends = true, nil }, "restore-unfinished@a no-backend", "npm run restore"},
+		{"running deploy", replicated, func(s *Status) {
+			s.Deploying, s.Hosts[0].Unfinished, s.Hosts[1].Node.State, s.Hosts[1].Copy = true, "20270105-120000", NodeDown, CopyDown
+			s.Hosts[2].Release, s.Certificates[0].Expires = "", time.Time{}
+		}, "", ""},
+		{"outage during a deploy", single, func(s *Status) { s.Deploying, s.Backends = true, nil; failQueries(s) }, "database-down no-backend", ""},
+
+		{"one process missing", single, func(s *Status) { s.Hosts[0].Processes = 2 }, "backend-down@a", "npm run logs"},
+		{"only backend down", single, func(s *Status) { s.Backends[0].State = BackendDown }, "backend-down@a no-backend", ""},
+		{"backend cannot save", three, func(s *Status) { s.Backends[1].State = BackendFailed }, "backend-unhealthy@b", ""},
+		{"one host drained", three, func(s *Status) { s.Backends[1].State = BackendDraining }, "", ""},
+		{"all hosts drained", single, func(s *Status) { s.Backends[0].State = BackendDraining }, "no-backend", ""},
+
+		{"backup failed", single, func(s *Status) { s.Hosts[0].Backups.Failed = true }, "backup-failed@a", "-u game-backup"},
+		{"backup a day old", single, func(s *Status) { s.Hosts[0].Backups.AgeSeconds = 26 * 3600 }, "", ""},
+		{"backup stale", single, func(s *Status) { s.Hosts[0].Backups.AgeSeconds = 37 * 3600 }, "backup-stale@a", "game-backup.timer"},
+		{"backup unsupported", single, func(s *Status) { s.Hosts[0].Backups.Unsupported = true }, "backup-unsupported@a", "--upgrade"},
+
+		{"certificate missing", single, func(s *Status) { s.Certificates[0].Expires = time.Time{} }, "certificate-missing", ""},
+		{"certificate expiring", single, func(s *Status) { s.Time = s.Time.AddDate(0, 0, 2) }, "certificate-expiring", ""},
+		{"certificate expired", single, func(s *Status) { s.Time = s.Time.AddDate(0, 0, 9) }, "certificate-expired", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := healthyStatus(c.roles...)
+			c.change(&s)
+			var codes []string
+			var fixes string
+			for _, p := range findProblems(s) {
+				codes, fixes = append(codes, strings.TrimSuffix(p.Code+"@"+p.Host, "@")), fixes+p.Fix+"\n"
+				if !regexp.MustCompile(`ssh |npm run |https://`).MatchString(p.Fix) {
+					t.Errorf("the fix of %s has no command or link: %s", p.Code, p.Fix)
+				}
+			}
+			if got := strings.Join(codes, " "); got != c.want || !strings.Contains(fixes, c.fix) {
+				t.Errorf("got %q, want %q and the fix %q in:\n%s", got, c.want, c.fix, fixes)
+			}
+		})
+	}
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/deploy"
+)
+
+func TestLiveStatusFitsOneScreen(t *testing.T) {
+	now := time.Date(2027, 1, 4, 13, 0, 0, 0, time.UTC)
+	certificate := func(name string, days int) deploy.CertificateStatus {
+		return deploy.CertificateStatus{Certificate: admin.Certificate{Names: []string{name}, Expires: now.AddDate(0, 0, days)}}
+	}
+	s := deploy.Status{
+		Domain: "game.example.com", Time: now, Release: "20270104-120000", Sessions: 12, Rooms: 1,
+		Hosts: []deploy.HostStatus{
+			{
+				Name: "one", Region: "fra", Node: &deploy.NodeStatus{ID: "fra-1", State: deploy.NodeReady, Version: "0.8.0"}, Copy: deploy.CopyPrimary,
+				Disks: []deploy.Disk{{Size: 100 << 30, Free: 90 << 30}, {Size: 40 << 30, Free: 10 << 30}},
+			},
+			{Name: "two", Region: "iad", Error: "timed out", Copy: deploy.CopyUnknown},
+		},
+		OtherNodes:   []deploy.NodeStatus{{ID: "iad-1", State: deploy.NodeDown}},
+		Cluster:      &deploy.ClusterStatus{Leader: "fra-1", Voters: 1, VotersUp: 1},
+		Backends:     []deploy.BackendStatus{{NodeID: "fra-1", State: "up"}, {NodeID: "fra-1", State: "up"}, {NodeID: "fra-1", State: "draining"}, {State: "down"}},
+		Database:     &deploy.DatabaseStatus{Location: "the database"},
+		LastBackup:   &deploy.Backup{Host: "one", Time: now.Add(-9 * time.Hour)},
+		Certificates: []deploy.CertificateStatus{certificate("a.example.com", 80), certificate("b.example.com", 61)},
+		Problems:     []deploy.Problem{{Host: "two", Message: "It says \x1b[2J.", Fix: "Try ssh."}},
+	}
+	const want = `game         https://game.example.com
+release      20270104-120000
+players      12 sessions in 1 room
+cluster      1 of 1 voter up, leader fra-1
+store        the database
+last backup  9 hours ago, on one
+certificate  b.example.com expires in 61 days (the earliest of 2)
+
+HOST  REGION  NODE   STATE        VERSION  BACKENDS          DATABASE  FREE DISK
+one   fra     fra-1  ready        0.8.0    1 draining, 2 up  primary   10.0 GiB (25%)
+two   iad     -      unreachable  -        -                 unknown   -
+-     -       iad-1  down         -        -                 -         -
+
+! two: It says \x1b[2J.
+  Try ssh.
+`
+	var c liveStatusCommand
+	term := newTestCLI("")
+	if status := reportError(&term.cli, c.report(&term.cli, s)); status != exitFailed || term.out.String() != want {
+		t.Errorf("got status %d and:\n%s", status, term.out.String())
+	}
+
+	c.JSON, term = true, newTestCLI("")
+	err := c.report(&term.cli, s)
+	var decoded deploy.Status
+	if err == nil || json.Unmarshal([]byte(term.out.String()), &decoded) != nil || decoded.Problems[0] != s.Problems[0] {
+		t.Errorf("with --json, got %v and:\n%s", err, term.out.String())
+	}
+
+	c.JSON, term, s.Problems = false, newTestCLI(""), nil
+	if err := c.report(&term.cli, s); err != nil || !strings.HasSuffix(term.out.String(), "Nothing needs attention.\n") {
+		t.Errorf("without problems, got %v and:\n%s", err, term.out.String())
+	}
+}
