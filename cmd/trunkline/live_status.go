@@ -65,8 +65,8 @@ func writeGameRows(t io.Writer, s deploy.Status) {
 	}
 	if s.Database != nil {
 		writeRow(t, "store", s.Database.Location)
+		writeRow(t, "last backup", formatLastBackup(s))
 	}
-	writeRow(t, "last backup", formatLastBackup(s))
 
 	// A zone has a certificate for each node and region, so only the most urgent one fits.
 	if len(s.Certificates) > 0 {

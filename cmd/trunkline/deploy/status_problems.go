@@ -108,7 +108,7 @@ func (d *diagnosis) checkDisks(h HostStatus) {
 			d.add("disk-low", h.Name, fmt.Sprintf("The disk %s has only %d MiB free. Rooms cannot save once the database's disk is full.", disk.Mount, disk.Free>>20),
 				"Enlarge it, or find what to delete: "+h.command("du -xh -t 100M /var /opt"))
 		case disk.FreeInodes*100 < disk.Inodes*lowInodesPercent:
-			d.add("disk-low", h.Name, fmt.Sprintf("The disk %s has room for only %d more files.", disk.Mount, disk.FreeInodes),
+			d.add("disk-low", h.Name, fmt.Sprintf("The disk %s has only %d free inodes, and each new file needs one.", disk.Mount, disk.FreeInodes),
 				"Find what to delete: "+h.command("du -x --inodes -t 10000 /var /opt /tmp"))
 		}
 	}
