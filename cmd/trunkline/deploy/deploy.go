@@ -8,6 +8,7 @@
 //	variables.go   deploy.env, and the hosts' /etc/game.env
 //	shell.go       the SSH session that runs the functions in scripts
 //	host.go        one host, and what it reports
+//	status.go      the state of a live game, which status_survey.go gathers and status_problems.go judges
 //	fleet.go       all hosts, and the checks that compare them
 //	drops.go       the check that the file still has all parts of the game
 //	network.go     the DNS records and ports that the game needs
