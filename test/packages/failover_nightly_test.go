@@ -114,6 +114,9 @@ func TestDeployedDatabaseRecoversFromOneCopy(t *testing.T) {
 	if out := g.succeeds("deploy", "to each commit"); strings.Contains(out, "single point of failure") {
 		t.Error("a replicated database is called a single point of failure")
 	}
+	if s := g.hasProblems(""); s.Hosts[0].Copy != "primary" || s.Hosts[1].Copy != "synchronous-standby" {
+		t.Errorf("the status of a replicated database is %+v", s)
+	}
 	g.query("fra", "CREATE TABLE witness AS SELECT 'committed' AS word")
 
 	for _, region := range []string{"syd", "fra"} {
