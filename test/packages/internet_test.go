@@ -3,13 +3,16 @@
 package packages
 
 import (
+	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/faultnet"
@@ -227,6 +230,30 @@ func (g *deployedGame) isRejected(script string, messages ...string) string {
 		g.t.Fatalf("npm run %s changed the machines from\n%s\nto\n%s", script, before, after)
 	}
 	return out
+}
+
+// interrupt kills a command and its ssh once it has printed a text and meanwhile has returned.
+func (g *deployedGame) interrupt(script, text string, meanwhile func()) {
+	cmd := g.npmRun(script)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	out, err := cmd.StdoutPipe()
+	harness.Check(g.t, err)
+	harness.Check(g.t, cmd.Start())
+	lines := bufio.NewScanner(out)
+	for lines.Scan() && !strings.Contains(lines.Text(), text) {
+		g.t.Log(lines.Text())
+	}
+	if lines.Text() == "" {
+		g.t.Fatalf("npm run %s did not print %q", script, text)
+	}
+	// The command must not get any further while the hosts finish their step.
+	harness.Check(g.t, exec.Command("pkill", "-STOP", "--pgroup", strconv.Itoa(cmd.Process.Pid), "--exact", "trunkline").Run())
+	meanwhile()
+	harness.Check(g.t, syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
+	_ = cmd.Wait()
+	for _, s := range g.world.servers {
+		s.run("flock --wait 120 /run/game-deploy.lock true")
+	}
 }
 
 // describe returns each machine's processes, settings and releases.

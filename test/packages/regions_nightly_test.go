@@ -3,13 +3,9 @@
 package packages
 
 import (
-	"bufio"
 	"fmt"
 	"os"
-	"os/exec"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -115,30 +111,6 @@ func (g *deployedGame) deployBrokenReleases() {
 	g.isRejected("deploy", "a broken view", "the game stays as it was")
 	g.write("server/match.ts", rules)
 	harness.Check(g.t, os.Remove(g.dir+"/deploy.env"))
-}
-
-// interrupt kills a command and its ssh once it has printed a text and meanwhile has returned.
-func (g *deployedGame) interrupt(script, text string, meanwhile func()) {
-	cmd := g.npmRun(script)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	out, err := cmd.StdoutPipe()
-	harness.Check(g.t, err)
-	harness.Check(g.t, cmd.Start())
-	lines := bufio.NewScanner(out)
-	for lines.Scan() && !strings.Contains(lines.Text(), text) {
-		g.t.Log(lines.Text())
-	}
-	if lines.Text() == "" {
-		g.t.Fatalf("npm run %s did not print %q", script, text)
-	}
-	// The command must not get any further while the hosts finish their step.
-	harness.Check(g.t, exec.Command("pkill", "-STOP", "--pgroup", strconv.Itoa(cmd.Process.Pid), "--exact", "trunkline").Run())
-	meanwhile()
-	harness.Check(g.t, syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
-	_ = cmd.Wait()
-	for _, s := range g.world.servers {
-		s.run("flock --wait 120 /run/game-deploy.lock true")
-	}
 }
 
 // interruptDeploy kills a deploy in the middle of its rollout, and resumes it.
