@@ -108,7 +108,9 @@ save_deployment() {
   cp /etc/game.env /etc/trunkline/trunkline.yaml "$1"
   cp "$2" "$1/cluster.key"
   cat "$release/digest" >"$1/digest" 2>/dev/null || echo unknown >"$1/digest"
-  sparing_disk "$1" tar --create --gzip --file "$1/release.tgz" --directory "$release" server web
+  local files=(server web)
+  [ ! -e "$release/origin.json" ] || files+=(origin.json)
+  sparing_disk "$1" tar --create --gzip --file "$1/release.tgz" --directory "$release" "${files[@]}"
   sparing_disk "$1" trunkline snapshot save "$1/cluster.snap" >/dev/null
 }
 
