@@ -82,10 +82,26 @@ func (c *deployCommand) Run(ctx context.Context, w *cli) error {
 	return c.run(ctx, w, cfg, deploy.Run)
 }
 
-type rollbackCommand struct{ releaseFlags }
+type rollbackCommand struct {
+	releaseFlags
+	To *string `help:"Name of a kept release, or a unique prefix of its commit. Default: the previous release." placeholder:"RELEASE"`
+}
+
+func (*rollbackCommand) Help() string {
+	return `Run it as 'npm run rollback', or 'npm run rollback -- --to RELEASE' with a release from 'npm run releases'.
+Once that release is live, all newer ones are deleted from the hosts. Variables and saved rooms are not reverted.`
+}
 
 func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {
-	return c.run(ctx, w, deploy.Config{}, deploy.Rollback)
+	var to string
+	if c.To != nil {
+		if to = *c.To; to == "" { // as from an unset variable in a script
+			return usageErrorf("--to requires a release; list them with 'npm run releases'")
+		}
+	} else if os.Getenv("npm_config_to") != "" { // npm would turn the command into a plain rollback
+		return usageErrorf("npm took --to as its own flag; run 'npm run rollback -- --to RELEASE'")
+	}
+	return c.run(ctx, w, deploy.Config{}, func(ctx context.Context, cfg deploy.Config) error { return deploy.Rollback(ctx, cfg, to) })
 }
 
 type restoreCommand struct {

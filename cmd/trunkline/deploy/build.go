@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,16 +14,18 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"time"
 )
 
 // build is a built game.
 type build struct {
-	archive []byte // the directories server and web, as a .tgz
-	digest  string // equal for equal files
+	archive []byte // the directories server and web, and the origin, as a .tgz
+	digest  string // equal for equal files in those directories
 }
 
 // buildGame runs the project's build script. With a zone, the web client connects there instead of to its own origin.
 func buildGame(ctx context.Context, project, zone string, output io.Writer) (build, error) {
+	origin := readOrigin(ctx, project, time.Now()) // first, because a build may write files that git does not ignore
 	cmd := exec.CommandContext(ctx, "npm", "run", "build")
 	cmd.Dir, cmd.Env = project, os.Environ()
 	if zone != "" {
@@ -32,10 +35,10 @@ func buildGame(ctx context.Context, project, zone string, output io.Writer) (bui
 		_, _ = output.Write(out)
 		return build{}, fmt.Errorf("npm run build: %w", err)
 	}
-	return pack(filepath.Join(project, "dist"))
+	return pack(filepath.Join(project, "dist"), origin)
 }
 
-func pack(dist string) (build, error) {
+func pack(dist string, origin Origin) (build, error) {
 	for _, name := range []string{"server/main.js", "web/index.html"} {
 		if _, err := os.Stat(filepath.Join(dist, name)); err != nil {
 			return build{}, fmt.Errorf("'npm run build' must write dist/%s", name)
@@ -45,10 +48,20 @@ func pack(dist string) (build, error) {
 	var archive bytes.Buffer
 	digest, compressed := sha256.New(), gzip.NewWriter(&archive)
 	w := tar.NewWriter(io.MultiWriter(digest, compressed))
-	if err := errors.Join(addTree(w, dist, "server"), addTree(w, dist, "web"), w.Close(), compressed.Close()); err != nil {
+	if err := errors.Join(addOrigin(compressed, origin), addTree(w, dist, "server"), addTree(w, dist, "web"), w.Close(), compressed.Close()); err != nil {
 		return build{}, fmt.Errorf("pack the build: %w", err)
 	}
 	return build{archive.Bytes(), fmt.Sprintf("%x", digest.Sum(nil))}, nil
+}
+
+// addOrigin begins an archive. It has its own tar writer, which bypasses the digest, and leaves the archive open for another.
+func addOrigin(archive io.Writer, origin Origin) error {
+	data, err := json.Marshal(origin)
+	if err != nil {
+		return err
+	}
+	w := tar.NewWriter(archive)
+	return errors.Join(addFile(w, originFile, 0o644, data), w.Flush())
 }
 
 // failoverMarker is a string in sdk/js/backend/store/postgres-failover.js, which a bundler keeps only if the game calls openPostgresPool.
@@ -91,9 +104,13 @@ func addTree(w *tar.Writer, root, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(data)), Mode: int64(0o644 | info.Mode()&0o100)}); err != nil {
+	return addFile(w, name, 0o644|info.Mode()&0o100, data)
+}
+
+func addFile(w *tar.Writer, name string, mode os.FileMode, data []byte) error {
+	if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(data)), Mode: int64(mode)}); err != nil {
 		return err
 	}
-	_, err = w.Write(data)
+	_, err := w.Write(data)
 	return err
 }

@@ -20,7 +20,7 @@ func TestDigestDependsOnlyOnTheContent(t *testing.T) {
 		} else {
 			err = errors.Join(err, os.WriteFile(main, []byte(backend), 0o644))
 		}
-		b, packErr := pack(dist)
+		b, packErr := pack(dist, Origin{})
 		if err := errors.Join(err, packErr); err != nil {
 			t.Fatal(err)
 		}
@@ -29,7 +29,7 @@ func TestDigestDependsOnlyOnTheContent(t *testing.T) {
 	if first := digest("a", false); first != digest("a", true) || first == digest("b", false) {
 		t.Error("equal files have different digests, or different files the same")
 	}
-	if _, err := pack(t.TempDir()); err == nil || !strings.Contains(err.Error(), "dist/server/main.js") {
+	if _, err := pack(t.TempDir(), Origin{}); err == nil || !strings.Contains(err.Error(), "dist/server/main.js") {
 		t.Errorf("an empty build gives %v", err)
 	}
 }
@@ -46,7 +46,7 @@ func TestOnlyTodaysPoolIsAcceptedForADatabaseWithSeveralHosts(t *testing.T) {
 		if err := os.CopyFS(dist, fstest.MapFS{"server/main.js": {Data: []byte(code)}, "web/index.html": {}}); err != nil {
 			t.Fatal(err)
 		}
-		b, err := pack(dist)
+		b, err := pack(dist, Origin{})
 		if err != nil || b.checkSupports(one) != nil || (b.checkSupports(two) != nil) != (code != string(current)) {
 			t.Errorf("%.20q: got %v, %v and %v", code, err, b.checkSupports(one), b.checkSupports(two))
 		}

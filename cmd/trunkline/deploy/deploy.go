@@ -24,6 +24,8 @@
 //	environment.go the app, the store and the variables that backends need
 //	tests.go       the game's tests
 //	build.go       the game's build
+//	origin.go      its commit, and who deployed it when
+//	history.go     the releases that the hosts keep
 //	releases.go    rolling out and publishing a release
 //	processes.go   how many processes a release has on a host, and their memory
 //	fallback.go    the nodes that a backend uses while its own is down
@@ -124,8 +126,9 @@ func checkAndTest(ctx context.Context, cfg Config, hosts *fleet, production vari
 	return hosts.whileUnlocked(func() error { return testGame(ctx, cfg, production) })
 }
 
-// Rollback returns all reachable hosts to the previous release. After an interrupted deploy, it returns them to the last published one.
-func Rollback(ctx context.Context, cfg Config) error {
+// Rollback returns all reachable hosts to the release that to names, by its name or a prefix of its commit, and deletes the newer ones.
+// If to is empty, that is the previous release, or the last published one after an interrupted deploy.
+func Rollback(ctx context.Context, cfg Config, to string) error {
 	f, err := readFile(cfg.File)
 	if err != nil {
 		return err
@@ -142,7 +145,7 @@ func Rollback(ctx context.Context, cfg Config) error {
 				return fmt.Errorf("%w\nNothing was changed", err)
 			}
 		}
-		return newReleases(hosts.deployed(), cfg).rollBack()
+		return newReleases(hosts.deployed(), cfg).rollBack(to)
 	})
 }
 

@@ -47,27 +47,15 @@ func (r *releases) lagging() *fleet {
 func (r *releases) catchUp() error {
 	return r.lagging().each(func(h *host) error {
 		r.say("%s: catching up with release %s", h, r.live)
-		source, sourceErr := r.source.machine()
-		own, err := h.machine()
-		if err := errors.Join(sourceErr, err); err != nil {
-			return err
-		}
-
 		var running []string
 		for _, kept := range r.source.releases {
 			if kept.isRunning {
 				running = append(running, kept.name)
 			}
-			if _, found := h.find(kept.name); found || kept.isPending {
-				continue
-			}
-			encoded, err := r.source.run("export_release", kept.name)
-			if err != nil {
-				return r.source.wrap(err)
-			}
-			archive, _ := base64.StdEncoding.DecodeString(encoded) // tar rejects a corrupt archive
-			if err := h.install(kept.name, build{archive, kept.digest}, "", r.file.processes.adapt(source.layouts[kept.name], own)); err != nil {
-				return err
+			if !kept.isPending {
+				if err := r.copyTo(h, kept); err != nil {
+					return err
+				}
 			}
 		}
 
@@ -76,6 +64,24 @@ func (r *releases) catchUp() error {
 		}
 		return h.inspect()
 	})
+}
+
+// copyTo gives a host one of the source's releases, unless it has that already.
+func (r *releases) copyTo(h *host, kept release) error {
+	if _, found := h.find(kept.name); found {
+		return nil
+	}
+	source, sourceErr := r.source.machine()
+	own, err := h.machine()
+	if err := errors.Join(sourceErr, err); err != nil {
+		return err
+	}
+	encoded, err := r.source.run("export_release", kept.name)
+	if err != nil {
+		return r.source.wrap(err)
+	}
+	archive, _ := base64.StdEncoding.DecodeString(encoded) // tar rejects a corrupt archive
+	return h.install(kept.name, build{archive, kept.digest}, "", r.file.processes.adapt(source.layouts[kept.name], own))
 }
 
 func (h *host) install(name string, b build, state string, l layout) error {
@@ -132,28 +138,62 @@ func (r *releases) nextName(now time.Time) string {
 	return name
 }
 
-func (r *releases) rollBack() error {
+func (r *releases) rollBack(to string) error {
 	if r.source == nil {
 		return errors.New("the hosts have no release yet")
+	}
+	kept, err := r.history()
+	if err != nil {
+		return err
+	}
+	var target KeptRelease
+	if to != "" {
+		if target, err = kept.find(to); err != nil {
+			return fmt.Errorf("%w\nNothing was changed", err)
+		}
 	}
 	wasMissed := r.hasMissedRollback()
 	if err := r.catchUp(); err != nil {
 		return err
 	}
 
-	// A rollback that was interrupted after it published, or that skipped a host, must not go back a second time.
-	if wasMissed || r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
-		return r.switchTo(r.live)
+	if to == "" {
+		// A rollback that was interrupted after it published, or that skipped a host, must not go back a second time.
+		if wasMissed || r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
+			return r.switchTo(r.live)
+		}
+		earlier := kept.where(func(k KeptRelease) bool { return k.Name < r.live && !k.Pending })
+		if len(earlier) == 0 {
+			return errors.New("there is no earlier release")
+		}
+		target = earlier[0]
 	}
-	for _, earlier := range slices.Backward(r.source.releases) {
-		if earlier.name < r.live && !earlier.isPending {
-			if err := r.each(func(h *host) error { return h.call("write_file", rollbackFile, "644", earlier.name) }); err != nil {
-				return err
-			}
-			return r.switchTo(earlier.name)
+	return r.returnTo(target, kept)
+}
+
+func (r *releases) returnTo(target KeptRelease, kept history) error {
+	if !target.Live {
+		r.say("Rolling back to release %s", target)
+	}
+	if newer := kept.where(func(k KeptRelease) bool { return k.Name > target.Name }); len(newer) > 0 {
+		r.say("If the rollback succeeds, it deletes these newer releases:")
+		for _, k := range newer {
+			r.say("  %s", k)
 		}
 	}
-	return errors.New("there is no earlier release")
+	if !target.Live {
+		original, _ := r.source.find(target.Name)
+		err := r.each(func(h *host) error {
+			if err := r.copyTo(h, original); err != nil { // a host that was once down may have kept other releases
+				return err
+			}
+			return h.call("write_file", rollbackFile, "644", target.Name)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return r.switchTo(target.Name)
 }
 
 // hasMissedRollback reports whether a host has missed a publication although its release is not older than the live one.

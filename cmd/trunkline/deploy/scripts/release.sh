@@ -25,7 +25,18 @@ install_release() {
   mv -T $dir "$releases/$1"
 }
 
-export_release() { tar --create --gzip --directory "$releases/$1" server web | base64 -w 0; }
+export_release() {
+  local files=(server web)
+  [ ! -e "$releases/$1/origin.json" ] || files+=(origin.json)
+  tar --create --gzip --directory "$releases/$1" "${files[@]}" | base64 -w 0
+}
+
+# Prints a fact for each release. It is empty if the release has no origin.
+list_origins() {
+  for dir in "$releases"/[0-9]*/; do
+    [ ! -d "$dir" ] || fact "$(basename "$dir")" cat "$dir/origin.json"
+  done
+}
 
 # show_log RELEASE omits repeated lines, deep stack frames and empty fields, which would crowd out an error's message.
 show_log() {

@@ -1,0 +1,167 @@
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+func TestReleaseIsFoundByItsNameOrCommit(t *testing.T) {
+	kept := history{
+		{Name: "20270105-000000", Pending: true, Origin: Origin{Commit: "eeee5555"}},
+		{Name: "20270104-000000", Live: true, Origin: Origin{Commit: "abcd1111", Dirty: true}},
+		{Name: "20270103-000000", Origin: Origin{Commit: "abcd1111"}},
+		{Name: "20270102-000000", Origin: Origin{Commit: "abcd2222", Subject: "Fix\nit", Author: "Ann"}},
+		{Name: "20270101-000000"},
+	}
+	for wanted, name := range map[string]string{
+		"20270101-000000": "20270101-000000", "abcd2": "20270102-000000", "ABCD2222": "20270102-000000", "abcd111-dirty": "20270104-000000",
+	} {
+		if got, err := kept.find(wanted); err != nil || got.Name != name {
+			t.Errorf("%s: got %v, %v", wanted, got, err)
+		}
+	}
+
+	const sameCommit = "\n  20270104-000000, commit abcd111-dirty (live)\n  20270103-000000, commit abcd111"
+	const all = "these:" + sameCommit + "\n  20270102-000000, commit abcd222 \"Fix\\nit\", deployed by Ann\n  20270101-000000"
+	for wanted, list := range map[string]string{
+		"abcd1": "name:" + sameCommit, "abc": all, "20270101": all, "20270105-000000": all, "eeee": all, "../20270101-000000": all,
+	} {
+		if _, err := kept.find(wanted); err == nil || !strings.HasSuffix(err.Error(), list) {
+			t.Errorf("%s: got %v", wanted, err)
+		}
+	}
+}
+
+// releaseHost is a local Bash that keeps releases in a temporary directory. It has no node, and its backends only pretend to start.
+type releaseHost struct {
+	*host
+	root string
+}
+
+func newReleaseHost(t *testing.T, name string) releaseHost {
+	root := t.TempDir()
+	testenv.Check(t, os.Mkdir(filepath.Join(root, "releases"), 0o700))
+	return releaseHost{localHost(t, name, `root=`+root+`; releases=$root/releases backups=$root/backups
+		eval "$(declare -f | sed "s|/opt/game|$root|g; s|/etc/|$root/etc/|g; s/^write_file /write_local_file /")"
+		write_file() { write_local_file "${@/#\/opt\/game/$root}"; }
+		rm() { command rm "${@/#\/opt\/game/$root}"; }
+		adopt_variables() { :; }; sync() { :; }; has_space() { :; }; trunkline() { echo {}; }
+		start_backend() { test -d "$releases/$1" -a ! -e "$root/broken"; }
+		inspect() {
+			fact variables echo A=1; fact page readlink $root/page; fact serial cat $root/serial
+			fact rollback cat $root/rollback; fact releases list_releases
+		}
+		systemctl() { [ "$1" != is-active ] || echo inactive; }`), root}
+}
+
+// releasesOn inspects the hosts, as each command does first.
+func releasesOn(t *testing.T, hosts ...releaseHost) *releases {
+	f := fleetOf()
+	for _, h := range hosts {
+		f.hosts = append(f.hosts, h.host)
+	}
+	testenv.Check(t, f.inspect())
+	return newReleases(f, Config{Force: true})
+}
+
+// deployCommits makes a release for each letter. Its commit repeats that letter.
+func deployCommits(t *testing.T, letters string, hosts ...releaseHost) {
+	for _, letter := range strings.Split(letters, "") {
+		r, env := releasesOn(t, hosts...), map[*host]envFile{}
+		for _, h := range r.hosts {
+			env[h] = h.env
+		}
+		testenv.Check(t, r.catchUp())
+		testenv.Check(t, r.release(buildOf(t, letter, Origin{Commit: strings.Repeat(letter, 40)}), env))
+	}
+}
+
+// requireCommits takes the letters of each host's own releases, oldest first, with the live one in upper case and "?" for no origin.
+func requireCommits(t *testing.T, want string, hosts ...releaseHost) {
+	t.Helper()
+	for _, h := range hosts {
+		kept, err := releasesOn(t, h).history()
+		testenv.Check(t, err)
+		var got string
+		for _, k := range slices.Backward(kept) {
+			letter := (k.Commit + "?")[:1]
+			if k.Live {
+				letter = strings.ToUpper(letter)
+			}
+			got += letter
+		}
+		if got != want {
+			t.Fatalf("%s has the releases %s, want %s", h, got, want)
+		}
+	}
+}
+
+func TestRollbackToAReleaseCanBeRepeated(t *testing.T) {
+	fra, iad := newReleaseHost(t, "fra"), newReleaseHost(t, "iad")
+	deployCommits(t, "abcd", fra, iad)
+
+	broken := filepath.Join(iad.root, "broken")
+	testenv.Check(t, os.WriteFile(broken, nil, 0o600))
+	if err := releasesOn(t, fra, iad).rollBack("bbbb"); err == nil {
+		t.Fatal("a release that does not start became live")
+	}
+	requireCommits(t, "abcD", fra, iad)
+	testenv.Check(t, os.Remove(broken))
+
+	var said strings.Builder
+	r := releasesOn(t, fra) // iad is down
+	r.say = func(format string, args ...any) { fmt.Fprintf(&said, format+"\n", args...) }
+	testenv.Check(t, r.rollBack("bbbb"))
+	if _, deleted, _ := strings.Cut(said.String(), "deletes"); strings.Count(deleted, "commit") != 2 || !strings.Contains(deleted, "ccccccc") || !strings.Contains(deleted, "ddddddd") {
+		t.Errorf("the output does not name the deleted releases:\n%s", &said)
+	}
+	requireCommits(t, "aB", fra)
+
+	if err := releasesOn(t, iad, fra).rollBack("cccc"); err == nil {
+		t.Fatal("a deleted release was found on the host that was down")
+	}
+	requireCommits(t, "abcD", iad)
+	for range 2 {
+		testenv.Check(t, releasesOn(t, iad, fra).rollBack("bbbb"))
+		requireCommits(t, "aB", fra, iad)
+	}
+	testenv.Check(t, releasesOn(t, fra, iad).rollBack(""))
+	requireCommits(t, "A", fra, iad)
+}
+
+func TestRollbackCopiesItsReleaseToAHostThatLacksIt(t *testing.T) {
+	fra, iad := newReleaseHost(t, "fra"), newReleaseHost(t, "iad")
+	deployCommits(t, "ab", fra, iad)
+	testenv.Check(t, iad.call("remove_release", iad.releases[0].name))
+	testenv.Check(t, releasesOn(t, fra, iad).rollBack("aaaa"))
+	requireCommits(t, "A", fra, iad)
+}
+
+func TestOriginReachesNewHostsAndBackupsButNotPlayers(t *testing.T) {
+	fra, iad, blank := newReleaseHost(t, "fra"), newReleaseHost(t, "iad"), newReleaseHost(t, "blank")
+	deployCommits(t, "abc", fra)
+	originOf := func(i int) string { return filepath.Join(fra.root, "releases", fra.releases[i].name, originFile) }
+	testenv.Check(t, os.Remove(originOf(0))) // as from 0.7.0
+	testenv.Check(t, os.WriteFile(originOf(1), []byte("{"), 0o600))
+	testenv.Check(t, releasesOn(t, fra, iad).catchUp())
+	requireCommits(t, "??C", fra, iad)
+	if served, err := os.ReadDir(filepath.Join(iad.root, "page")); err != nil || len(served) != 2 { // index.html and its compressed copy
+		t.Errorf("the page has %v, %v", served, err)
+	}
+
+	backup := t.TempDir()
+	testenv.Check(t, os.CopyFS(iad.root, fstest.MapFS{"etc/game.env": {}, "etc/trunkline/trunkline.yaml": {}}))
+	testenv.Check(t, iad.call("save_deployment", backup, saved(t, "key")))
+	archive, err := os.ReadFile(filepath.Join(backup, "release.tgz"))
+	testenv.Check(t, err)
+	r := releasesOn(t, blank)
+	testenv.Check(t, r.release(build{archive, "digest"}, map[*host]envFile{blank.host: blank.env}))
+	requireCommits(t, "C", blank)
+}
