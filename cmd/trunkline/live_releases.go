@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"io"
+
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/deploy"
+)
+
+type liveReleasesCommand struct {
+	File string `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+	outputFlags
+}
+
+func (*liveReleasesCommand) Help() string {
+	return `Run it as 'npm run releases'. A commit that ends in -dirty was deployed with uncommitted changes.
+To return to a release, run 'npm run rollback -- --to RELEASE'.`
+}
+
+func (c *liveReleasesCommand) Run(ctx context.Context, w *cli) error {
+	kept, warnings, err := deploy.ListReleases(ctx, deploy.Config{File: c.File, Progress: func(line string) { writeRow(w.stderr, line) }})
+	if err != nil {
+		return err
+	}
+	for _, warning := range warnings {
+		w.warn(warning)
+	}
+	return c.printReleases(w, kept)
+}
+
+func (c *liveReleasesCommand) printReleases(w *cli, kept []deploy.KeptRelease) error {
+	return c.print(w, map[string]any{"releases": kept}, func(t io.Writer) {
+		if len(kept) == 0 {
+			writeRow(t, "The hosts have no release yet. Run 'npm run deploy'.")
+			return
+		}
+		writeRow(t, "RELEASE", "STATE", "DEPLOYED", "BY", "COMMIT", "SUBJECT")
+		for _, k := range kept {
+			state, deployed := "kept", "-"
+			if k.Live {
+				state = "live"
+			} else if k.Pending {
+				state = "pending"
+			}
+			if !k.DeployedAt.IsZero() {
+				deployed = k.DeployedAt.Local().Format("2006-01-02 15:04 MST")
+			}
+			writeRow(t, k.Name, state, deployed, orDash(k.Author), orDash(k.ShortCommit()), orDash(k.Subject))
+		}
+	})
+}
