@@ -8,7 +8,7 @@ type commands struct {
 	Agent agentCommand `cmd:"" help:"Connect an existing WebSocket or HTTP server to a node as a backend, or start one for each room."`
 
 	Deploy   deployCommand   `cmd:"" help:"Put a game on the hosts in its deploy.yaml, over SSH."`
-	Rollback rollbackCommand `cmd:"" help:"Return a deployed game to its previous release."`
+	Rollback rollbackCommand `cmd:"" help:"Return a deployed game to an earlier release."`
 	Restore  restoreCommand  `cmd:"" help:"Return a deployed game to a backup, on its running hosts or on blank ones."`
 	Live     liveCommand     `cmd:"" help:"Watch and administer a deployed game, over SSH."`
 
