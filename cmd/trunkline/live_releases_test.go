@@ -53,6 +53,9 @@ func TestRollbackStopsIfItsTargetWasLost(t *testing.T) {
 		}
 	}
 	rejects("--to requires a release", "--to", "")
-	t.Setenv("npm_config_to", "abcdef0")
-	rejects("npm run rollback -- --to")
+	for _, variable := range []string{"npm_config_to", "npm_config_token_description"} {
+		t.Setenv(variable, "abcdef0")
+		rejects("npm run rollback -- --to")
+		t.Setenv(variable, "")
+	}
 }
