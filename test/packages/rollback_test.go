@@ -18,7 +18,7 @@ func TestDeployIsRolledBackByTwoReleases(t *testing.T) {
 	w.publishRecords("  " + serverName + ". A " + w.address("fra"))
 	game.list("processes: 1", "fra")
 	game.run("git init -q; git config user.name Ann; git config user.email ann@example.com; git add .; git commit -qm 'Start the game'")
-	commit, began := strings.TrimSpace(game.run("git rev-parse HEAD")), time.Now().Truncate(time.Second)
+	commit, began := strings.TrimSpace(game.run("git -c safe.directory=$PWD rev-parse HEAD")), time.Now().Truncate(time.Second)
 	game.succeeds("deploy")
 	first := w.liveRelease()
 	match := startMatch(t, w.startBrowser(), gameURL)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/user"
+	"path/filepath"
 	"strings"
 	"time"
 )
@@ -34,14 +35,17 @@ func (o Origin) ShortCommit() string {
 
 // readOrigin omits what it cannot find out, because a deploy must not depend on git.
 func readOrigin(ctx context.Context, project string, now time.Time) Origin {
+	// In a workflow's container, another user owns the checkout. A deploy runs the project's scripts anyway, so git may trust that
+	// directory, but not an enclosing one.
+	trusted, _ := filepath.Abs(project)
 	git := func(args ...string) (string, error) {
-		cmd := exec.CommandContext(ctx, "git", append([]string{"--no-optional-locks"}, args...)...)
+		cmd := exec.CommandContext(ctx, "git", append([]string{"-c", "safe.directory=" + filepath.ToSlash(trusted), "--no-optional-locks"}, args...)...)
 		cmd.Dir = project
 		out, err := cmd.Output()
 		return strings.TrimSpace(string(out)), err
 	}
 
-	// In GitHub Actions, git may be missing, or may reject a checkout that another user owns.
+	// In GitHub Actions, a container may lack git.
 	o := Origin{Commit: os.Getenv("GITHUB_SHA"), DeployedAt: now.UTC().Truncate(time.Second)}
 	if files, _ := git("ls-tree", "HEAD"); files != "" { // an enclosing repository may have nothing of the project
 		head, _ := git("log", "-1", "--no-show-signature", "--encoding=UTF-8", "--format=%H %s")

@@ -23,6 +23,7 @@ func TestOriginIsReadWithAndWithoutGit(t *testing.T) {
 		committed  = repository + `touch main.ts; git add ..; git commit -q --author 'Bob <bob@example.com>' -m '` + subject + `' -m Body; `
 		head       = "HEAD"
 	)
+	const foreign = "GIT_TEST_ASSUME_DIFFERENT_OWNER=1"
 	const actions = "GITHUB_SHA=abcdef0123 GITHUB_ACTOR=ann GITHUB_TRIGGERING_ACTOR=eve"
 	for _, c := range []struct {
 		name, setup, env string
@@ -33,6 +34,8 @@ func TestOriginIsReadWithAndWithoutGit(t *testing.T) {
 		{"new file", committed + "git config status.showUntrackedFiles no; touch new.ts", "", Origin{Commit: head, Subject: subject, Dirty: true, Author: "Ann"}},
 		{"no commit", repository, "", Origin{Author: "Ann"}},
 		{"unrelated repository", repository + "git add ..; git commit -qm Other", "", Origin{Author: "Ann"}},
+		{"another user's project", strings.ReplaceAll(committed, "..", "."), foreign, Origin{Commit: head, Subject: subject, Author: "Ann"}},
+		{"another user's enclosing repository", committed, foreign, Origin{Author: account.Username}},
 		{"no repository", "", "", Origin{Author: account.Username}},
 		{"no git", committed, "PATH=", Origin{Author: account.Username}},
 		{"Actions", committed, actions, Origin{Commit: head, Subject: subject, Author: "eve (GitHub Actions)"}},
@@ -47,8 +50,8 @@ func TestOriginIsReadWithAndWithoutGit(t *testing.T) {
 					t.Setenv(name, value)
 				}
 			}
-			setenv("GITHUB_SHA= GITHUB_ACTOR= GITHUB_TRIGGERING_ACTOR= GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1")
-			cmd := exec.Command("bash", "-ec", c.setup+"\ngit rev-parse HEAD || true")
+			setenv("GITHUB_SHA= GITHUB_ACTOR= GITHUB_TRIGGERING_ACTOR= GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1 GIT_CONFIG_COUNT=0")
+			cmd := exec.Command("bash", "-ec", c.setup+"\ngit -c safe.directory=$PWD rev-parse HEAD || true")
 			cmd.Dir = project
 			commit, err := cmd.Output()
 			testenv.Check(t, err)
