@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -18,7 +19,7 @@ type newCommand struct {
 	InstallWith string `placeholder:"npm|pnpm" help:"Package manager that installs the JavaScript packages and this program from its registry. Without one, the project gets copies of them."`
 }
 
-func (c *newCommand) Run(w *cli) error {
+func (c *newCommand) Run(ctx context.Context, w *cli) error {
 	if c.Dir == "" {
 		return usageErrorf("the folder's name is empty; use 'trunkline new my-game'")
 	}
@@ -31,16 +32,13 @@ func (c *newCommand) Run(w *cli) error {
 		return usageErrorf("--install-with must be npm or pnpm, not %q", c.InstallWith)
 	}
 
-	dir := filepath.Clean(c.Dir)
-	if err := starter.Write(dir, template, manager); err != nil {
+	dir, origin := filepath.Clean(c.Dir), findOrigin(ctx)
+	if err := starter.Write(dir, template, manager, origin); err != nil {
 		return err
 	}
 	if manager == starter.Vendored {
-		if err := starter.CopyProgram(dir); err != nil {
-			w.warn(fmt.Sprintf("cannot copy this program into the project, so 'npm run dev' needs trunkline in PATH: %v", err))
-		}
-		if err := starter.RecordClone(dir); err != nil {
-			w.warn(fmt.Sprintf("cannot record the path of this clone, so 'npm run deploy' needs --package: %v", err))
+		if err := starter.CopyProgram(dir, origin); err != nil {
+			w.warn(fmt.Sprintf("cannot copy this program into the project, so run 'npm run setup' there: %v", err))
 		}
 	}
 

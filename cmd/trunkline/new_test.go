@@ -19,6 +19,7 @@ func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
 	for _, name := range []string{
 		".gitignore", ".trunkline/trunkline", "vendor/client/types/react.d.ts", "vendor/backend/backend.js",
 		"vendor/backend/testing/keeper.js", "vendor/rooms/server/rooms.js", "vendor/rooms/types/page/react.d.ts",
+		"vendor/cli/main.js", "trunkline.json", "AGENTS.md", ".github/workflows/game.yml",
 	} {
 		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
 			t.Error(err)
@@ -41,7 +42,7 @@ func TestNewWithAPackageManagerDependsOnThisVersionAndCopiesNothing(t *testing.T
 		if version := trunkline.Version(); err != nil || got != [4]string{version, version, version, version} || strings.Contains(text, "vendor") {
 			t.Errorf("package.json (error: %v):\n%s", err, text)
 		}
-		for name, want := range map[string]bool{"vendor": false, ".trunkline": false, "pnpm-workspace.yaml": manager == "pnpm"} {
+		for name, want := range map[string]bool{"vendor": false, ".trunkline": false, "trunkline.json": false, "pnpm-workspace.yaml": manager == "pnpm"} {
 			if _, err := os.Stat(filepath.Join(dir, name)); (err == nil) != want {
 				t.Errorf("with %s, %s exists: %t, want %t", manager, name, err == nil, want)
 			}

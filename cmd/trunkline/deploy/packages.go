@@ -14,7 +14,7 @@ import (
 
 // packageSource provides Trunkline's Debian package.
 type packageSource struct {
-	path    string // a package or a clone. If empty, it is the clone that created the project
+	path    string // a package or a clone. If empty, it is the source of the project's version
 	project string
 	output  io.Writer
 }
@@ -45,7 +45,14 @@ func (s packageSource) upload(ctx context.Context, f *fleet, isNeeded func(*host
 func (s packageSource) get(ctx context.Context, architecture string, say progress) ([]byte, error) {
 	path := s.path
 	if path == "" {
-		path = starter.CloneOf(s.project)
+		scratch, err := os.MkdirTemp("", "trunkline-source-")
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(scratch)
+		if path, err = starter.SourceOf(ctx, s.project, scratch); err != nil {
+			return nil, fmt.Errorf("%w\nName a repository or clone that has it with 'npm run setup -- --from SOURCE'", err)
+		}
 	}
 	if info, err := os.Stat(path); err == nil && !info.IsDir() {
 		return os.ReadFile(path)

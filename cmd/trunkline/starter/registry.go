@@ -30,18 +30,19 @@ allowBuilds:
 
 var (
 	vendoredPackage = regexp.MustCompile(`"file:vendor/[^"]+"`)
-	devDependencies = regexp.MustCompile(`"devDependencies":\s*\{`)
+	setupScript     = regexp.MustCompile(`"setup": "[^"]+"`)
+	upgradeScript   = regexp.MustCompile(`"upgrade": "[^"]+"`)
 )
 
 // dependOnRegistry rewrites the package.json in dir, so that it depends on the published packages of this program's version. For pnpm, it
 // also writes a file with that manager's settings.
 func dependOnRegistry(dir string, manager Manager) error {
-	path := filepath.Join(dir, "package.json")
+	path := filepath.Join(dir, manifestFile)
 	manifest, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	manifest, err = registryManifest(manifest, trunkline.Version())
+	manifest, err = registryManifest(manifest, manager, trunkline.Version())
 	if err != nil {
 		return err
 	}
@@ -55,11 +56,14 @@ func dependOnRegistry(dir string, manager Manager) error {
 	return nil
 }
 
-// registryManifest returns a package.json in which each dependency on "file:vendor/…" is replaced by the given version, and @trunkline/cli
-// is added to the devDependencies. It edits the text, because a map would lose the order of the keys.
-func registryManifest(manifest []byte, version string) ([]byte, error) {
+// registryManifest returns a package.json in which each dependency on "file:vendor/…" is replaced by the given version, and the scripts setup
+// and upgrade use the package manager. It edits the text, because a map would lose the order of the keys.
+func registryManifest(manifest []byte, manager Manager, version string) ([]byte, error) {
+	const upgrade = `"upgrade": "%s add --save-exact @trunkline/backend@latest @trunkline/cli@latest @trunkline/client@latest @trunkline/rooms@latest` +
+		` && trunkline upgrade"`
 	manifest = vendoredPackage.ReplaceAll(manifest, fmt.Appendf(nil, "%q", version))
-	manifest = devDependencies.ReplaceAll(manifest, fmt.Appendf(nil, `$0 "@trunkline/cli": %q,`, version))
+	manifest = setupScript.ReplaceAll(manifest, fmt.Appendf(nil, `"setup": "%s install"`, manager))
+	manifest = upgradeScript.ReplaceAll(manifest, fmt.Appendf(nil, upgrade, manager))
 	var indented bytes.Buffer
 	err := json.Indent(&indented, manifest, "", "  ")
 	return indented.Bytes(), err

@@ -1,5 +1,6 @@
 // Package starter writes the project of `trunkline new`: one of two games, which either has copies of the JavaScript packages and of
-// the program, or depends on their npm packages. It starts no goroutines.
+// the program, or depends on their npm packages. It also upgrades such a project, and finds the source of the version that it pins.
+// It starts no goroutines.
 package starter
 
 import (
@@ -13,8 +14,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-
-	"github.com/trunkline-edge/trunkline/sdk/js"
 )
 
 // bystanders are the files, in lower case, that version control, file managers and editors put into a folder that is otherwise empty. A
@@ -28,18 +27,21 @@ var bystanders = []string{
 // Write creates the project in dir: the template's files, the copies of the packages or the dependencies on them, random secrets and the
 // rules for .gitignore. dir must be missing, or have only files that tools put there, such as .git. After a failure, Write removes the
 // files that it has written.
-func Write(dir string, template Template, manager Manager) error {
+func Write(dir string, template Template, manager Manager, origin Origin) error {
 	if err := checkEmpty(dir); err != nil {
 		return err
 	}
 
 	shared, own := folder(sharedFolder), folder(string(template))
-	err := errors.Join(os.CopyFS(dir, withoutGitignore{shared}), os.CopyFS(dir, own))
+	err := errors.Join(os.CopyFS(dir, withoutMerged{shared}), os.CopyFS(dir, own))
 	if err == nil {
-		err = addPackages(dir, manager)
+		err = addPackages(dir, manager, origin)
 	}
 	if err == nil {
 		err = writeSecrets(dir)
+	}
+	if err == nil {
+		err = writeWorkflow(dir, manager)
 	}
 	if err == nil {
 		err = appendGitignore(dir, shared)
@@ -47,9 +49,9 @@ func Write(dir string, template Template, manager Manager) error {
 
 	if err != nil {
 		// Remove only the project's own files, because dir may have had others before, such as .git or a .gitignore.
-		sharedNames, _ := fs.Glob(withoutGitignore{shared}, "*")
+		sharedNames, _ := fs.Glob(withoutMerged{shared}, "*")
 		ownNames, _ := fs.Glob(own, "*")
-		for _, name := range slices.Concat(sharedNames, ownNames, []string{"vendor", pnpmSettingsFile, secretsFile}) {
+		for _, name := range slices.Concat(sharedNames, ownNames, []string{vendorDir, pinFile, pnpmSettingsFile, secretsFile}) {
 			_ = os.RemoveAll(filepath.Join(dir, name))
 		}
 		return fmt.Errorf("create project: %w", err)
@@ -57,9 +59,9 @@ func Write(dir string, template Template, manager Manager) error {
 	return nil
 }
 
-func addPackages(dir string, manager Manager) error {
+func addPackages(dir string, manager Manager, origin Origin) error {
 	if manager == Vendored {
-		return os.CopyFS(filepath.Join(dir, "vendor"), js.Packages)
+		return writeVendor(dir, newPin(origin, defaultRepository))
 	}
 	return dependOnRegistry(dir, manager)
 }
@@ -89,12 +91,12 @@ func checkEmpty(dir string) error {
 
 const gitignore = ".gitignore"
 
-// withoutGitignore is a template's file system without its .gitignore, which the project's folder may have already.
-type withoutGitignore struct{ fs.FS }
+// withoutMerged is a template's file system without its .gitignore and .github, which the project's folder may have already.
+type withoutMerged struct{ fs.FS }
 
-func (f withoutGitignore) ReadDir(name string) ([]fs.DirEntry, error) {
+func (f withoutMerged) ReadDir(name string) ([]fs.DirEntry, error) {
 	entries, err := fs.ReadDir(f.FS, name)
-	return slices.DeleteFunc(entries, func(entry fs.DirEntry) bool { return entry.Name() == gitignore }), err
+	return slices.DeleteFunc(entries, func(entry fs.DirEntry) bool { return entry.Name() == gitignore || entry.Name() == ".github" }), err
 }
 
 func appendGitignore(dir string, template fs.FS) error {
@@ -110,9 +112,17 @@ func appendGitignore(dir string, template fs.FS) error {
 	return errors.Join(err, file.Close())
 }
 
-// CopyProgram copies the running program into the folder .trunkline of the project in dir, where git ignores it. It fails if a copy is
-// there already. Recording the program's path would not be enough, because `go run` deletes its program.
-func CopyProgram(dir string) error {
+// programFile returns the path of the binary in a project.
+func programFile() string {
+	if runtime.GOOS == "windows" {
+		return localDir + "/trunkline.exe"
+	}
+	return localDir + "/trunkline"
+}
+
+// CopyProgram copies the running program into the folder .trunkline of the project in dir, where git ignores it, and records its origin. It
+// fails if a copy is there already. Recording the program's path would not be enough, because `go run` deletes its program.
+func CopyProgram(dir string, origin Origin) error {
 	path, err := os.Executable()
 	if err != nil {
 		return err
@@ -123,10 +133,7 @@ func CopyProgram(dir string) error {
 	}
 	defer source.Close()
 
-	path = filepath.Join(dir, ".trunkline", "trunkline")
-	if runtime.GOOS == "windows" {
-		path += ".exe"
-	}
+	path = filepath.Join(dir, programFile())
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
@@ -138,6 +145,7 @@ func CopyProgram(dir string) error {
 	_, err = io.Copy(target, source)
 	if err = errors.Join(err, target.Close()); err != nil {
 		_ = os.Remove(path)
+		return err
 	}
-	return err
+	return origin.record(dir)
 }

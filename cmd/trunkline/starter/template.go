@@ -2,6 +2,7 @@ package starter
 
 import (
 	"embed"
+	"encoding/json"
 	"io/fs"
 )
 
@@ -24,4 +25,12 @@ var embedded embed.FS
 func folder(name string) fs.FS {
 	files, _ := fs.Sub(embedded, "templates/"+name) // fails only for an invalid name
 	return files
+}
+
+// templateScripts returns the npm scripts of a new project with vendored packages.
+func templateScripts() map[string]string {
+	text, _ := fs.ReadFile(folder(string(FourInARow)), manifestFile) // embedded and valid
+	var m struct{ Scripts map[string]string }
+	_ = json.Unmarshal(text, &m)
+	return m.Scripts
 }

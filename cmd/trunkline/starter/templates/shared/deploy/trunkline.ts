@@ -1,4 +1,4 @@
-// Runs the project's `trunkline` with this script's arguments, for `npm run deploy`, `rollback` and `restore`.
+// Runs the project's `trunkline` with this script's arguments, for `npm run deploy` and the other scripts that manage the live game.
 import { spawn } from "node:child_process";
 import { findProgram, missingProgram } from "./program.ts";
 
