@@ -12,6 +12,8 @@ type commands struct {
 	Restore  restoreCommand  `cmd:"" help:"Return a deployed game to a backup, on its running hosts or on blank ones."`
 	Live     liveCommand     `cmd:"" help:"Watch and administer a deployed game, over SSH."`
 
+	Upgrade upgradeCommand `cmd:"" help:"Upgrade a game's vendored packages and binary to this version."`
+
 	Keygen keygenCommand `cmd:"" help:"Generate a cluster key file."`
 
 	Status   statusCommand   `cmd:"" help:"Show the status of a node and its cluster." group:"A running node:"`

@@ -48,7 +48,7 @@ func (f *releaseFlags) run(ctx context.Context, w *cli, cfg deploy.Config, run f
 
 // setupFlags are common to the commands deploy and restore, which both set up hosts.
 type setupFlags struct {
-	Package      string `help:"Trunkline's Debian package, or a clone to build it from. Default: the clone that created the project." placeholder:"PATH"`
+	Package      string `help:"Trunkline's Debian package, or a clone to build it from. Default: the version that the project pins." placeholder:"PATH"`
 	Upgrade      bool   `help:"Whether to install the package on hosts that already have Trunkline, and restart their nodes one at a time."`
 	SkipDNSCheck bool   `help:"Whether to order certificates even if the DNS records do not point to the hosts." name:"skip-dns-check"`
 }

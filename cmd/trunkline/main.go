@@ -76,7 +76,7 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	case "demo", "drill", "rollout":
 		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the command before it has cleaned up
 		fallthrough
-	case "dev", "connect", "agent", "deploy", "rollback", "restore", "rooms call", "live logs", "live console", "live admin":
+	case "upgrade", "dev", "connect", "agent", "deploy", "rollback", "restore", "rooms call", "live logs", "live console", "live admin":
 		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			signal.Notify(signals, syscall.SIGHUP)
 		}
