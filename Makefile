@@ -56,12 +56,13 @@ demo: ## kill a backend and a node of a small cluster, and count every message
 fmt: $(GOFUMPT) ## format the tree
 	$(GOFUMPT) -w .
 
-lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/node_modules/.package-lock.json ## run the linters and tsc, and check the Windows and macOS builds
+lint: csharp $(GOFUMPT) $(STATICCHECK) $(ACTIONLINT) $(JS_TOOLS) $(SITE_TOOLS) examples/yjs/node_modules/.package-lock.json ## run the linters and tsc, and check the Windows and macOS builds
 	@unformatted=$$($(GOFUMPT) -l .); \
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
 	GOGC=400 GOMEMLIMIT=6GiB $(STATICCHECK) -tags e2e,nightly ./...
 	shellcheck -x test/*.sh test/formats/*.sh examples/unity/run.sh cmd/trunkline/starter/templates/shared/deploy/*.sh cmd/trunkline/deploy/scripts/*.sh
+	$(ACTIONLINT) .github/workflows/*.yml cmd/trunkline/starter/templates/shared/.github/workflows/*.yml
 	pyflakes3 test/real/*.py
 	npm run --silent --prefix $(JS) lint
 	npm run --silent --prefix $(JS) check

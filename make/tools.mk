@@ -3,6 +3,7 @@
 GOFUMPT     := $(TOOLS)/gofumpt-v0.12.0
 STATICCHECK := $(TOOLS)/staticcheck-v0.8.2
 GOVULNCHECK := $(TOOLS)/govulncheck-v1.11.0
+ACTIONLINT  := $(TOOLS)/actionlint-v1.7.12
 TOFU        := $(or $(shell command -v tofu),$(TOOLS)/opentofu-1.11.5/bin/tofu)
 PROVIDERS   := $(TOOLS)/providers
 HOST        := linux_$(shell go env GOHOSTARCH)
@@ -21,7 +22,7 @@ OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 JS_TOOLS    := $(JS)/node_modules/.package-lock.json
 SITE_TOOLS  := site/node_modules/.package-lock.json
 
-tools: $(GOFUMPT) $(STATICCHECK) $(GOVULNCHECK) ## install the pinned tools in .tools
+tools: $(GOFUMPT) $(STATICCHECK) $(GOVULNCHECK) $(ACTIONLINT) ## install the pinned tools in .tools
 
 $(GOFUMPT):
 	GOBIN=$(TOOLS) go install mvdan.cc/gofumpt@v0.12.0
@@ -34,6 +35,10 @@ $(STATICCHECK):
 $(GOVULNCHECK):
 	GOBIN=$(TOOLS) go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
 	mv $(TOOLS)/govulncheck $@
+
+$(ACTIONLINT):
+	GOBIN=$(TOOLS) go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+	mv $(TOOLS)/actionlint $@
 
 $(TOOLS)/opentofu-%/bin/tofu:
 	@command -v micromamba >/dev/null || { echo "tofu is missing: see https://opentofu.org/docs/intro/install/"; exit 1; }
