@@ -50,6 +50,7 @@ func checkStarter(user project, create, manager, folder string) {
 	game := user.in(folder)
 	game.run("test ! -e vendor; test ! -e .trunkline")
 	game.run(manager + " install")
+	game.run(manager + " run setup; " + manager + " run upgrade; test ! -e vendor")
 	game.run(manager + " test")
 	dev := game.start("dev", manager+" run dev")
 	console := awaitPrinted(t, dev, `console is at http://([\d.:]+)`)
@@ -108,7 +109,7 @@ func TestTarballsInstallBeforeTheyArePublished(t *testing.T) {
 	game := user.in("game")
 	// This spares the test React and Vite.
 	game.write("package.json", `{"dependencies": {"@trunkline/backend": "file:vendor/backend", "@trunkline/client": "file:vendor/client"}}`)
-	game.run(`PATH=$PATH:$PWD/../node_modules/.bin` + "\n" + installPage(t, "rm -r vendor"))
+	game.run(`PATH=$PATH:$PWD/../node_modules/.bin` + "\n" + strings.TrimSpace(installPage(t, "trunkline upgrade")) + " --force")
 	game.run(`test ! -e vendor/backend/obsolete.js; .trunkline/trunkline version; node -e 'import("@trunkline/backend")'`)
 	game.run(`npm install ./vendor/rooms; node -e 'import("@trunkline/rooms")'`)
 }
