@@ -7,6 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file connects a backend and its rooms to package commit, which decides when a room is saved. It also commits all rooms when the
@@ -164,7 +165,11 @@ func (b *Backend) findRooms(ctx context.Context, rooms []tunnel.StoredRoom, answ
 		return
 	}
 	b.workers.Go(func() {
-		if err := b.store.FindRooms(ctx, rooms); err == nil {
+		if len(rooms) == 1 && rooms[0].Room == wire.WriteProbeRoom {
+			if b.store.ProbeWrites(ctx) {
+				answer([]tunnel.StoredRoom{{Room: wire.WriteProbeRoom, Epoch: 1}})
+			}
+		} else if err := b.store.FindRooms(ctx, rooms); err == nil {
 			answer(rooms)
 		}
 	})

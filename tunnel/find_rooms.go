@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -21,12 +23,17 @@ type StoredRoom struct {
 // probeRoom is the room for which ProbeStore asks. It is almost certainly missing, so the answer costs one call of the store.
 const probeRoom wire.RoomID = math.MaxUint64
 
+// writeProbeRetry is the time after which ProbeWrites asks again. A backend stays silent after one error, such as a stale connection.
+const writeProbeRetry = 2 * time.Second
+
 // roomSearch passes a backend's answers about the rooms in its store to the node's calls that wait for them. After init, it is safe for
 // concurrent use.
 type roomSearch struct {
 	supported     bool              // both ends have wire.FeatureFindRooms; constant
 	found         chan []StoredRoom // keeps one answer that the node has not taken yet; further ones are dropped
 	storeAnswered chans.Signal      // fires at each answer for probeRoom, which never reaches found
+	writeAnswered chans.Signal      // likewise for wire.WriteProbeRoom
+	onlyReads     atomic.Bool       // the backend has answered that probe without writing
 }
 
 func (s *roomSearch) init(features wire.Features) {
@@ -43,9 +50,13 @@ func (s *roomSearch) handleAnswer(f *wire.Frame) error {
 		return newError(ReasonFrame, err)
 	}
 
-	if len(rooms) == 1 && rooms[0].Room == probeRoom {
+	switch {
+	case len(rooms) == 1 && rooms[0].Room == probeRoom:
 		s.storeAnswered.Broadcast()
-	} else {
+	case len(rooms) == 1 && rooms[0].Room == wire.WriteProbeRoom:
+		s.onlyReads.Store(rooms[0].Epoch == 0)
+		s.writeAnswered.Broadcast()
+	default:
 		chans.TrySend(s.found, rooms)
 	}
 	return nil
@@ -61,6 +72,26 @@ func (t *native) ProbeStore(ctx context.Context) error {
 		return ctx.Err()
 	}
 	return nil
+}
+
+func (t *native) ProbeWrites(ctx context.Context) error {
+	if !t.search.supported {
+		return t.Probe(ctx)
+	}
+	answered := t.search.writeAnswered.Next()
+	for {
+		t.FindRooms([]StoredRoom{{Room: wire.WriteProbeRoom, Epoch: 1}})
+		select {
+		case <-answered:
+			if t.search.onlyReads.Load() {
+				t.FindRooms(nil) // requests a check that writes
+			}
+			return nil
+		case <-time.After(writeProbeRetry):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 func (t *native) FindRooms(rooms []StoredRoom) {

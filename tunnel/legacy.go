@@ -41,6 +41,7 @@ func (t *legacy) SendNotice(Notice)                         {}
 func (t *legacy) FindRooms([]StoredRoom)                    {}
 func (t *legacy) FoundRooms() <-chan []StoredRoom           { return nil }
 func (t *legacy) ProbeStore(context.Context) error          { return nil }
+func (t *legacy) ProbeWrites(context.Context) error         { return nil }
 
 func (t *legacy) Features() wire.Features { return 0 }
 

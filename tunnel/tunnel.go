@@ -153,6 +153,9 @@ type nativeCalls interface {
 	// ProbeStore asks the backend to look up a missing room in its store, and waits for the answer or the end of the context. It returns nil
 	// at once if the backend is too old, or has no store.
 	ProbeStore(context.Context) error
+	// ProbeWrites waits until the backend has written to its store, or the context ends. An older SDK only reads the store, and reports a
+	// failed write later through its health. A native backend without a store only has to respond.
+	ProbeWrites(context.Context) error
 }
 
 // Downlink queues one room's frames for the backend, in call order. Its methods copy their payloads and never block.

@@ -38,6 +38,9 @@ const (
 // MaxFindRooms is the maximum number of rooms in a Hold frame that is sent under FeatureFindRooms.
 const MaxFindRooms = 16
 
+// WriteProbeRoom, as the only room in a Hold frame under FeatureFindRooms, asks a backend to write to its store before it responds.
+const WriteProbeRoom RoomID = math.MaxUint64 - 1
+
 // RoundTripSilent is the value of a RoundTrip frame's size field once a client has stopped answering. Any later value ends that state.
 const RoundTripSilent = math.MaxUint32
 

@@ -52,6 +52,7 @@ type StoreMonitor struct {
 	watchedBucket // for the calls of rooms
 	identity      storeIdentity
 	health        storeHealth
+	probe         writeProbe
 
 	mustWrite  atomic.Bool   // a room's call has failed or is slow, and no room has written since
 	due        chan struct{} // starts a check before its time

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { HangError, StoreHealth } from "./health.js";
 import { StoreIdentity, intactEpoch } from "./identity.js";
+import { WRITE_PROBE_ROOM, WriteProbe } from "./probe.js";
 import { allowPeeks, createAndPeek } from "../store/peek.js";
 import { ID_FOLDER } from "../store/store.js";
 /** @import { Log } from "../backend.js" */
@@ -42,6 +43,7 @@ export class StoreMonitor {
   #bucket;
   #log;
   #health;
+  #probe = new WriteProbe();
   /** The object that checks whether the bucket is still the same store, or undefined before `run`. @type {StoreIdentity | undefined} */
   #identity;
   /** Whether a room's call has failed or is slow, and no room has written since. */
@@ -168,6 +170,7 @@ export class StoreMonitor {
   /**
    * Answers a node that asks which rooms the store has. It returns a copy of the list with each room's stored epoch, or 0 for a missing
    * room, and returns undefined if the store fails. An empty list gets no answer, and requests a check even without rooms.
+   * WRITE_PROBE_ROOM gets the epoch 1 once the backend has written to the store.
    * @param {Uint8Array} list the payload of a Hold frame
    */
   async findRooms(list) {
@@ -177,7 +180,13 @@ export class StoreMonitor {
       return undefined;
     }
 
-    const answer = Buffer.from(list), offsets = Array.from({ length: answer.length / 16 }, (_, i) => 16 * i);
+    const answer = Buffer.from(list);
+    if (answer.length === 16 && answer.readBigUInt64BE() === WRITE_PROBE_ROOM) {
+      answer.writeBigUInt64BE(1n, 8);
+      return await this.#probe.run(this) ? answer : undefined;
+    }
+
+    const offsets = Array.from({ length: answer.length / 16 }, (_, i) => 16 * i);
     const fill = async (/** @type {number} */ at) => {
       const id = answer.readBigUInt64BE(at).toString(36), hasRow = answer.readBigUInt64BE(at + 8) !== 0n;
       answer.writeBigUInt64BE(await intactEpoch(this, id, !hasRow), at + 8);

@@ -28,6 +28,34 @@ async function start(t) {
   return { store, receive, files, state, sent: (type) => frames.find((frame) => frame.type === type) };
 }
 
+describe("a write probe", () => {
+  const probe = Buffer.from("fffffffffffffffe0000000000000001", "hex");
+
+  test("is answered with the epoch 1, and leaves no file", async (t) => {
+    const { store, files, state } = await start(t), before = structuredClone(files);
+    let creates = 0;
+    state.fault = (operation) => operation === "create" && creates++;
+    assert.deepEqual(await Promise.all([store.findRooms(probe), store.findRooms(probe)]), [probe, undefined]);
+    assert.equal(creates, 2);
+    assert.deepEqual(structuredClone(files), before);
+  });
+
+  for (const failing of ["read", "create", "delete"]) {
+    test(`gets no answer while each ${failing} fails`, async (t) => {
+      const { store, files, state } = await start(t), before = structuredClone(files);
+      const startedAt = performance.now();
+      await until(() => performance.now() - startedAt > 1000); // a recent success would excuse the failed check
+      state.fault = (operation) => operation === failing && fail();
+      assert.equal(await store.findRooms(probe), undefined);
+      await until(() => store.health === FAILED);
+      state.fault = () => {};
+      await until(() => !store.health);
+      assert.deepEqual(await store.findRooms(probe), probe);
+      assert.deepEqual(structuredClone(files), before);
+    });
+  }
+});
+
 describe("the store's health", () => {
   for (const [name, fault] of Object.entries({
     "all calls fail": fail,
