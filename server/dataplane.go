@@ -39,6 +39,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/stores"
 	"github.com/trunkline-edge/trunkline/server/storescan"
+	"github.com/trunkline-edge/trunkline/server/uptime"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -63,6 +64,7 @@ type dataPlane struct {
 	moves     *moves.Dispatcher
 	stores    *stores.Watcher
 	scanner   *storescan.Scanner
+	uptime    *uptime.Checker
 	endpoints *api.API
 	client    *client.Server
 	drain     *drain.Drainer
@@ -141,6 +143,7 @@ func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
 		mesh.MethodRTTs.Handler(p.regions.ServeProbe),
 		drain.Method.Answer(p.drain.Step),
 		p.scaling.Handler(),
+		p.uptime.Handler(),
 	})
 }
 
@@ -187,6 +190,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	p.moves.SetOwner(p.router.Owner())
 	p.stores = &stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}
 	p.scanner = &storescan.Scanner{Cluster: n.cluster, Owner: p.router.Owner(), Log: n.log, Mode: storescan.Mode(s.StoreScan)}
+	p.uptime = uptime.New(n.cluster, p.router.Owner(), n.checkClusterReady)
 	return nil
 }
 
@@ -212,7 +216,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
-		Keys: n.tokenKeys().all, Slots: p.slots, Load: p.load,
+		Keys: n.tokenKeys().all, Slots: p.slots, Load: p.load, IsServed: p.uptime.IsServed,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certs.DevHash

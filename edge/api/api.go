@@ -79,7 +79,8 @@ func clientAddr(r *http.Request) netip.Addr {
 // New validates cfg and deps, and returns an API with all endpoints registered.
 func New(cfg Config, deps Deps) (*API, error) {
 	if deps.Admitter == nil || deps.Tokens == nil || deps.Providers == nil || deps.Logins == nil || deps.Apps == nil || deps.Rooms == nil ||
-		deps.Keys == nil || deps.Ready == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil || deps.ClientJS == nil || deps.AutoJS == nil {
+		deps.Keys == nil || deps.Ready == nil || deps.IsServed == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil ||
+		deps.ClientJS == nil || deps.AutoJS == nil {
 		return nil, errors.New("api: Deps lacks a required field")
 	}
 	cfg.LoginsPerSecond = cmp.Or(cfg.LoginsPerSecond, DefaultLogins)
@@ -130,6 +131,7 @@ func (a *API) registerRoutes() {
 		{"POST /lobby/v2/{app}/create", "lobby_create", a.forApp(a.handleCreateLobby)},
 		{"GET /lobby/v2/{app}/list/public", "lobby_list", a.forApp(a.handleListLobbies)},
 		{"GET /rooms/v1/{app}/connectioninfo/{room}", "connection_info", a.forApp(a.handleConnectionInfo)},
+		{"GET /rooms/v1/{app}/health", "health", a.forApp(a.handleAppHealth)},
 		{"GET /discovery/v1/ping", "ping", a.handlePing},
 		{"GET /discovery/v2/ping", "ping", a.handlePing},
 		{"GET /connect/{app}", "upgrade", a.handleMissingUpgrade},

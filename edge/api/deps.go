@@ -133,6 +133,9 @@ type Deps struct {
 	Log       *slog.Logger
 	Memory    *memory.Budget // limits the memory of request bodies; nil means unlimited
 
+	// IsServed reports whether a backend serves the app and can commit its rooms. It may block for several seconds.
+	IsServed func(context.Context, wire.AppID) bool
+
 	// ClientJS and AutoJS return the JavaScript that is served at /trunkline.js and /auto.js. Each is called once, at its first request.
 	ClientJS, AutoJS func() []byte
 

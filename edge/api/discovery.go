@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // handleJWKS serves the public keys that verify tokens, as a JSON Web Key Set that may be cached for a minute.
@@ -22,6 +23,14 @@ func (a *API) handleLivez(w http.ResponseWriter, _ *http.Request) error {
 func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
 	if err := a.deps.Ready(); err != nil {
 		return problemNotReady.withMessage("The node is not ready: %s.", truncateForLog(err.Error()))
+	}
+	return a.handleLivez(w, r)
+}
+
+// handleAppHealth is for uptime services. Anyone may call it, so all failures get the same response.
+func (a *API) handleAppHealth(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
+	if !a.deps.IsServed(r.Context(), app) {
+		return problemUnhealthy
 	}
 	return a.handleLivez(w, r)
 }

@@ -63,6 +63,7 @@ var (
 	problemUpgrade     = &problem{426, "upgrade_required", "This endpoint requires a WebSocket upgrade.", 0}
 	problemOverloaded  = &problem{503, "not_ready", overload.Refusal, 1}
 	problemNotReady    = &problem{503, "not_ready", "The node is not ready.", 1}
+	problemUnhealthy   = &problem{503, "unhealthy", "The app is unavailable.", 0}
 	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled or timed out. Try again.", 1}
 
 	problemNotRenewable = &problem{401, "not_renewable", "Only a guest's token for this app can be renewed, if its login set 'renewable', and until 30 days after its expiry. Log in again.", 0}

@@ -70,10 +70,11 @@ func (s *Signal) Collect(emit admin.Emit) {
 		}
 
 		id := app.ID.String()
-		signal := compute(s.cfg.Backends(app.ID), demand[id])
+		backends := s.cfg.Backends(app.ID)
+		signal := compute(backends, demand[id])
 		metrics.Collect(emit, &metrics.Scaling{
 			WantedBackends: signal.WantedBackends, Rooms: signal.Rooms, Capacity: signal.Capacity,
-			Waiting: signal.WaitingSessions + signal.WaitingCreates,
+			Waiting: signal.WaitingSessions + signal.WaitingCreates, FailedBackends: countFailed(backends),
 		}, "app", id)
 	}
 }

@@ -46,3 +46,12 @@ func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
 	}
 	return s
 }
+
+func countFailed(backends []placement.Candidate) (count int) {
+	for _, b := range backends {
+		if b.ReportedLoad == wire.LoadFailed {
+			count++
+		}
+	}
+	return count
+}

@@ -47,13 +47,14 @@ type OTLP struct {
 	Dropped  atomic.Uint64 `otlp_events_dropped_total:"Events dropped because the queue for --otlp-endpoint was full or a request failed."`
 }
 
-// Scaling has one app's demand for backends in the whole cluster: the backends that it needs, its rooms, its capacity, and the sessions and
-// creates that wait. It has the label "app".
+// Scaling has one app's demand for backends in the whole cluster: the backends that it needs, its rooms, its capacity, the sessions and
+// creates that wait, and its failed backends. It has the label "app".
 type Scaling struct {
 	WantedBackends int `scaling_wanted_backends:"Backends that each app needs. Every node reports the whole cluster."`
 	Rooms          int `scaling_rooms:"Rooms on each app's live backends, in the whole cluster."`
 	Capacity       int `scaling_capacity:"Capacity of each app's backends that take new rooms, in the whole cluster."`
 	Waiting        int `scaling_waiting:"Sessions and creates that wait for a backend of each app, in the whole cluster."`
+	FailedBackends int `scaling_failed_backends:"Backends of each app that report a failure, such as that of their store, in the whole cluster."`
 }
 
 // CrashingRoom is 1 for a room that has crashed or blocked backends in the last 10 minutes. It has the labels "app", "room" and "handler".
