@@ -31,6 +31,7 @@
 //	fallback.go    the nodes that a backend uses while its own is down
 //	backups.go     the daily backup
 //	bucket.go      its copy in an S3 bucket
+//	uptime.go      the URL for an uptime service
 //	restore.go     restoring one, which restore_source.go finds
 //	target.go      the hosts that a command for a live game uses
 //	admin.go       running an admin command on one of them
@@ -280,5 +281,6 @@ func (d *deployment) prepare() error {
 
 func (d *deployment) finish() {
 	d.backups.report(d.Upgrade)
+	reportHealthURL(d.fleet)
 	d.fleet.say("Play at https://%s", d.fleet.file.domain)
 }

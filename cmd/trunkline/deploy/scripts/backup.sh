@@ -4,6 +4,8 @@
 backups=/var/backups/game
 # This file exists from the start of a backup until its success, even across a reboot. Once only the upload remains, it has the backup's name.
 unfinished_backup=/var/lib/game-backup.unfinished
+# Debian's prometheus-node-exporter reads this directory.
+backup_metrics=/var/lib/prometheus/node-exporter/game-backup.prom
 backup_name='[0-9]{8}-[0-9]{6}\.tar\.gz'
 
 # use_database URL sets $database to the URL without its passwords, which it exports instead, to keep them off command lines.
@@ -52,6 +54,7 @@ sparing_disk() {
 make_backup() {
   umask 077
   : >$unfinished_backup
+  export_backup_metrics
   partial=$backups/.partial
   install -d -m 700 $backups
   rm -rf $partial
@@ -85,6 +88,7 @@ finish_backup() {
     prune_bucket "$1"
   fi
   [ "$(<$unfinished_backup)" != "$2" ] || rm $unfinished_backup # unless another backup has begun
+  export_backup_metrics
 }
 
 # retry_backup DAYS repeats only the upload if it can, so that an outage of the bucket does not fill the disk with backups.
@@ -130,6 +134,23 @@ backup_age() {
   echo $(($(date +%s) - $(stat --format %Y $timer $backups/[0-9]*.tar.gz | sort -n | tail -n 1)))
 }
 
+# export_backup_metrics never fails, because a backup matters more than its metrics.
+export_backup_metrics() {
+  local age unfinished=0
+  age=$(backup_age 2>/dev/null) || true
+  [ -n "$age" ] || return 0
+  [ ! -e $unfinished_backup ] || unfinished=1
+  (umask 022; mkdir -p "${backup_metrics%/*}") && printf %s "\
+# HELP game_backup_timestamp_seconds Time of the last backup on this host, or at which backups were enabled if that is later.
+# TYPE game_backup_timestamp_seconds gauge
+game_backup_timestamp_seconds $(($(date +%s) - age))
+# HELP game_backup_unfinished 1 from the start of a backup until it has been saved and uploaded.
+# TYPE game_backup_unfinished gauge
+game_backup_unfinished $unfinished
+" >$backup_metrics.new && chmod 644 $backup_metrics.new && mv $backup_metrics.new $backup_metrics ||
+    echo "cannot write $backup_metrics" >&2
+}
+
 # schedule_backups DAYS [SCRIPT UNIT TEXT...] records the setting. With the other arguments, this host makes backups.
 schedule_backups() {
   write_file /etc/game/backups 644 "$1"
@@ -137,7 +158,7 @@ schedule_backups() {
     for timer in game-backup.timer game-backup-retry.timer; do
       [ ! -e /etc/systemd/system/$timer ] || systemctl disable --quiet --now $timer
     done
-    rm -f $unfinished_backup
+    rm -f $unfinished_backup $backup_metrics
     return
   fi
   write_file /opt/game/backup.sh 644 "$2"
@@ -146,4 +167,5 @@ schedule_backups() {
   done
   systemctl daemon-reload
   systemctl enable --quiet --now game-backup.timer game-backup-retry.timer
+  export_backup_metrics
 }
