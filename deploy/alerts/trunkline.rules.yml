@@ -315,3 +315,29 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} omits {{ $value }} values from its metrics."
           runbook: docs/operations/alerts.md#trunklinemetricsleftout
+  - name: trunkline-store
+    rules:
+      # The delay outlasts a failover of the database.
+      - alert: TrunklineStoreFailing
+        expr: max by (job, app) (trunkline_scaling_failed_backends) > 0 and max by (job, app) (trunkline_scaling_capacity) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Rooms of app {{ $labels.app }} cannot commit, because its backends report a failure and none is healthy.
+          runbook: docs/operations/alerts.md#trunklinestorefailing
+      # The next two need node_exporter on the hosts of 'npm run deploy', under any job. The delay leaves time for one hourly retry.
+      - alert: TrunklineBackupFailed
+        expr: game_backup_unfinished == 1
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: A backup on {{ $labels.instance }} has not succeeded two hours after it began.
+          runbook: docs/operations/alerts.md#trunklinebackupfailed
+      # After a long shutdown, the timer starts a backup within an hour.
+      - alert: TrunklineBackupOverdue
+        expr: time() - game_backup_timestamp_seconds > 36 * 3600
+        for: 90m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has made no backup for {{ $value | humanizeDuration }}."
+          runbook: docs/operations/alerts.md#trunklinebackupoverdue

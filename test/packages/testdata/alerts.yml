@@ -179,3 +179,40 @@ tests:
             exp_annotations:
               summary: a closed the clients of 3 rooms, for lack of a backend, a link or a quorum.
               runbook: docs/operations/alerts.md#trunklineholdsover
+
+  - name: a dead database, a failover of 45 s, one backend's broken mount, and an app that has scaled to zero
+    interval: 15s
+    input_series:
+      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="dead"}', values: 0 2x11 0x4}
+      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="dead"}', values: 2000 0x11 2000x4}
+      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="b",app="dead"}', values: 0 2x11 0x4}
+      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="b",app="dead"}', values: 2000 0x11 2000x4}
+      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="failover"}', values: 0 2x3 0x12}
+      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="failover"}', values: 2000 0x3 2000x12}
+      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="mount"}', values: 1x17}
+      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="mount"}', values: 1000x17}
+      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="zero"}', values: 0x17}
+      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="zero"}', values: 0x17}
+    promql_expr_test:
+      - expr: count by (alertname, app) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="TrunklineStoreFailing",app="dead"}', value: 1}]
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+
+  - name: backups that keep failing, succeed at the retry, have stopped, and catch up after a long shutdown
+    interval: 5m
+    input_series:
+      - {series: 'game_backup_unfinished{job="node",instance="failing"}', values: 0 1x35}
+      - {series: 'game_backup_timestamp_seconds{job="node",instance="failing"}', values: -86400x36}
+      - {series: 'game_backup_unfinished{job="node",instance="retried"}', values: 0 1x14 0x20}
+      - {series: 'game_backup_timestamp_seconds{job="node",instance="retried"}', values: -86400x15 4800x20}
+      - {series: 'game_backup_unfinished{job="node",instance="stopped"}', values: 0x36}
+      - {series: 'game_backup_timestamp_seconds{job="node",instance="stopped"}', values: -126000x36}
+      - {series: 'game_backup_unfinished{job="node",instance="booted"}', values: 0x11 1 0x23}
+      - {series: 'game_backup_timestamp_seconds{job="node",instance="booted"}', values: -259200x12 3900x23}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (count_over_time(ALERTS{alertstate="firing"}[3h]))
+        eval_time: 3h
+        exp_samples:
+          - {labels: '{alertname="TrunklineBackupFailed",instance="failing"}', value: 1}
+          - {labels: '{alertname="TrunklineBackupOverdue",instance="stopped"}', value: 1}
