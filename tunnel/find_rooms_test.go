@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/trunkline-edge/trunkline/test/memnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -40,7 +41,7 @@ func TestWriteProbeAsksOnlyAnOlderSDKForACheck(t *testing.T) {
 	const probe = "000000121600fffffffffffffffe0000000000000001"
 	const check = "000000021600"
 	for epoch, want := range map[wire.Epoch][]string{1: {probe}, 0: {probe, check}} {
-		synctest.Test(t, func(t *testing.T) {
+		memnet.Test(t, func(t *testing.T) {
 			p := nativePair(t, Default(), Registration{Store: 7})
 			var asked []string
 			p.backend.OnFindRooms(func(rooms []StoredRoom) {

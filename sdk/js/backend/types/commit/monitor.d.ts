@@ -64,6 +64,7 @@ export declare class StoreMonitor implements Bucket {
     /**
      * Answers a node that asks which rooms the store has. It returns a copy of the list with each room's stored epoch, or 0 for a missing
      * room, and returns undefined if the store fails. An empty list gets no answer, and requests a check even without rooms.
+     * WRITE_PROBE_ROOM gets the epoch 1 once the backend has written to the store.
      * @param {Uint8Array} list the payload of a Hold frame
      */
     findRooms(list: Uint8Array): Promise<Buffer | undefined>;
