@@ -8,9 +8,11 @@ import (
 )
 
 type liveCommand struct {
-	Logs    liveLogsCommand    `cmd:"" help:"Show or follow the logs of a deployed game, merged from all hosts."`
-	Console liveConsoleCommand `cmd:"" help:"Open a deployed game's console in a browser."`
-	Admin   liveAdminCommand   `cmd:"" help:"Run an admin command, such as 'rooms why ROOM', on a deployed game."`
+	Status   liveStatusCommand   `cmd:"" help:"Show the state of a deployed game, and what needs attention."`
+	Logs     liveLogsCommand     `cmd:"" help:"Show or follow the logs of a deployed game, merged from all hosts."`
+	Console  liveConsoleCommand  `cmd:"" help:"Open a deployed game's console in a browser."`
+	Releases liveReleasesCommand `cmd:"" help:"List the releases that the hosts keep, and mark the live one."`
+	Admin    liveAdminCommand    `cmd:"" help:"Run an admin command, such as 'rooms why ROOM', on a deployed game."`
 }
 
 // targetFlags select a deployed game's hosts.

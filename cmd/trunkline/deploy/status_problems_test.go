@@ -72,8 +72,10 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"database's host down", three, func(s *Status) { loseHost(s, 0); failQueries(s) }, "host-unreachable@a database-down", "#restore-a-deployed-game"},
 		{"standby's host down", replicated, func(s *Status) { loseHost(s, 1) }, "host-unreachable@b no-standby", "#replace-a-database-host"},
 		{"two hosts down", three, func(s *Status) { loseHost(s, 1); loseHost(s, 2) }, "host-unreachable@b host-unreachable@c no-quorum", "#recover-from-lost-quorum"},
-		{"all hosts down", three, func(s *Status) { loseHost(s, 0); loseHost(s, 1); loseHost(s, 2); s.Database, s.Hosts[0].Copy = nil, "" },
-			"host-unreachable@a host-unreachable@b host-unreachable@c", "'ssh root@a'"},
+		{
+			"all hosts down", three, func(s *Status) { loseHost(s, 0); loseHost(s, 1); loseHost(s, 2); s.Database, s.Hosts[0].Copy = nil, "" },
+			"host-unreachable@a host-unreachable@b host-unreachable@c", "'ssh root@a'",
+		},
 
 		{"low disk", single, func(s *Status) { s.Hosts[0].Disks[0].Free = 1 << 30 }, "disk-low@a", "ssh root@a du"},
 		{"large disk", single, func(s *Status) { s.Hosts[0].Disks[0] = Disk{"/", 1000 << 30, 50 << 30, 0, 0} }, "", ""},
@@ -82,8 +84,10 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"own database down", single, func(s *Status) { failQueries(s); s.Hosts[0].Copy = CopyDown }, "database-down", "/var/log/postgresql on a"},
 		{"user's database down", external, failQueries, "database-down", "deploy.env"},
 		{"one host without database", three, func(s *Status) { s.Hosts[1].DatabaseError = "timeout" }, "database-unreachable@b", "firewall"},
-		{"no primary", replicated, func(s *Status) { failQueries(s); s.Hosts[0].Copy, s.Hosts[1].Copy = CopyDown, CopyNotReplicating },
-			"database-down copy-down@a", "#if-two-hosts-are-lost"},
+		{
+			"no primary", replicated, func(s *Status) { failQueries(s); s.Hosts[0].Copy, s.Hosts[1].Copy = CopyDown, CopyNotReplicating },
+			"database-down copy-down@a", "#if-two-hosts-are-lost",
+		},
 		{"standby stuck", replicated, func(s *Status) { s.Hosts[1].Copy = CopyNotReplicating }, "copy-not-replicating@b no-standby", "reinit game --force b-1"},
 		{"standby catching up", replicated, func(s *Status) { s.Hosts[1].Copy = CopyStandby }, "no-standby", "patronictl"},
 		{"etcd down", replicated, func(s *Status) { s.Hosts[2].EtcdFails = true }, "etcd-failing@c", "-u game-etcd"},
