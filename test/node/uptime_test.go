@@ -133,9 +133,9 @@ func TestHealthURLFollowsTheStore(t *testing.T) {
 				g.expect("before the fault", 200)
 
 				g.bucket.fault.Store(&c.fault)
-				time.Sleep(15 * time.Second)
+				time.Sleep(15 * time.Second) // the last probe expires
 				g.expect("at the first poll", 503)
-				time.Sleep(15 * time.Second)
+				time.Sleep(15 * time.Second) // the backends report their health
 				g.expect("at the second poll", 503)
 				if got := g.nodes[2].Metric("trunkline_scaling_failed_backends"); got != c.failedBackends {
 					t.Errorf("the metric has %v failed backends, want %v", got, c.failedBackends)
@@ -145,7 +145,7 @@ func TestHealthURLFollowsTheStore(t *testing.T) {
 				}
 
 				g.bucket.fault.Store(nil)
-				time.Sleep(20 * time.Second)
+				time.Sleep(20 * time.Second) // the time allowed for recovery
 				g.expect("after the repair", 200)
 			})
 		})
@@ -167,7 +167,7 @@ func TestHealthURLFollowsTheBackends(t *testing.T) {
 			stopOld := stop
 			stop = g.startBackend(name, g.nodes[i])
 			stopOld()
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // the new backend serves alone
 		}
 		stop()
 		time.Sleep(3 * time.Second) // the only backend restarts
@@ -178,13 +178,13 @@ func TestHealthURLFollowsTheBackends(t *testing.T) {
 		_, err = g.nodes[0].AdminAPI().Drain(t.Context(), g.app.ID, admin.DrainRequest{Backend: "3"})
 		harness.Check(t, err)
 		stopSpare()
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // the last verdict expires
 		g.expect("with a drained backend", 503)
 		stop()
 		g.expect("without a backend", 503)
 
 		harness.Backend{App: g.app, Name: "storeless"}.Attach(t, g.nodes[1])
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // the last verdict expires
 		g.expect("with a backend that has no store", 200)
 	})
 }
@@ -200,7 +200,7 @@ func TestHealthURLOutlivesANode(t *testing.T) {
 		lost.Kill()
 		for range 60 {
 			g.expect("after the death of the leader", 200)
-			time.Sleep(500 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond) // the rate of polls
 		}
 	})
 }
@@ -211,14 +211,14 @@ func TestHealthURLToleratesAWakingDatabase(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		g := startPolledGame(t)
 		g.startBackend("a", g.nodes[0])
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the backend becomes idle
 		var hasFailed atomic.Bool
 		awake := time.Now().Add(4 * time.Second)
 		g.bucket.fault.Store(new(storeFault(func(context.Context, int) error {
 			if !hasFailed.Swap(true) {
 				return errors.New("stale connection")
 			}
-			time.Sleep(time.Until(awake))
+			time.Sleep(time.Until(awake)) // the wakeup
 			return nil
 		})))
 		g.expect("while the database wakes up", 200)
@@ -232,12 +232,12 @@ func TestHealthURLIsCheap(t *testing.T) {
 		g := startPolledGame(t)
 		g.startBackend("a", g.nodes[0])
 		g.startBackend("b", g.nodes[1])
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the backends become idle
 
 		writes, start := g.bucket.writes.Load(), time.Now()
 		for time.Since(start) < 29*time.Second {
 			g.expect("during a flood", 200)
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // the rate of the flood
 		}
 		if got := g.bucket.writes.Load() - writes; got != 6 {
 			t.Errorf("the flood caused %d writes, want two for each of three probes", got)
@@ -250,7 +250,7 @@ func TestHealthURLIsCheap(t *testing.T) {
 		calls := g.bucket.calls.Load()
 		for range 8 {
 			g.nodes[0].Metric("trunkline_scaling_failed_backends")
-			time.Sleep(15 * time.Second)
+			time.Sleep(15 * time.Second) // the scrape interval
 		}
 		if got := g.bucket.calls.Load() - calls; got != 0 {
 			t.Errorf("the store got %d calls while nobody polled", got)
