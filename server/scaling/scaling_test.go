@@ -134,7 +134,7 @@ func TestIdleClusterIsSilentAndAScrapeCostsOneCall(t *testing.T) {
 		for _, n := range c.nodes {
 			n.Collect(func(string, float64, ...string) { samples++ })
 		}
-		if calls := c.calls.Load(); calls != 29 || samples != 4*30 {
+		if calls := c.calls.Load(); calls != 29 || samples != 5*30 {
 			t.Errorf("%d calls and %d samples for a scrape of 29 followers and their leader", calls, samples)
 		}
 	})
