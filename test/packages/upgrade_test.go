@@ -14,7 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-const commitAll = "git add .; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet --message change"
+const commitAll = `git add .; git -c safe.directory="$PWD" -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm change`
 
 // teamEnv is the environment of a developer whose git reaches only local repositories. $CLONE has the last commit.
 func teamEnv(t *testing.T) []string {
@@ -53,7 +53,7 @@ func TestProjectsOfEarlierReleasesAreUpgraded(t *testing.T) {
 			game.run("rm -r .trunkline") // as in a teammate's clone
 			game.fails("npm test", "run 'npm run setup'")
 			game.fails("npm run dev", "run 'npm run setup'")
-			game.run(`npm run upgrade -- --from "$CLONE" --to HEAD; grep "$(git -C "$CLONE" rev-parse HEAD)" trunkline.json; npm run deploy -- --help`)
+			game.run(`npm run upgrade -- --from "$CLONE" --to HEAD; grep "$(git -c safe.directory="$CLONE" -C "$CLONE" rev-parse HEAD)" trunkline.json; npm run deploy -- --help`)
 		})
 	}
 }

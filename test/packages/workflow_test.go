@@ -23,7 +23,7 @@ func TestWorkflowTestsAndDeploysAFreshClone(t *testing.T) {
 	game := &deployedGame{project: project{t, t.TempDir(), teamEnv(t)}, world: w}
 	game.run(fmt.Sprintf(`game=$PWD; cd "$CLONE"; %q new "$game"; cd "$game"; npm install --package-lock-only
 		sed -i "s,https://github.com/trunkline-edge/trunkline,$CLONE," trunkline.json
-		sed -i "s,\"commit\": \"[^\"]*,\"commit\": \"$(git -C "$CLONE" rev-parse HEAD)," trunkline.json`, harness.Binary(t)))
+		sed -i "s,\"commit\": \"[^\"]*,\"commit\": \"$(git -c safe.directory="$CLONE" -C "$CLONE" rev-parse HEAD)," trunkline.json`, harness.Binary(t)))
 	game.list("", "fra")
 	game.run("git init --quiet --initial-branch trunk; " + commitAll)
 	host := w.boot("fra")
@@ -59,7 +59,7 @@ func TestWorkflowTestsAndDeploysAFreshClone(t *testing.T) {
 	if got := host.run(`. /etc/game.env; echo "$API_KEY"`); got != secret {
 		t.Errorf("the backends get %q", got)
 	}
-	if got, want := host.run("trunkline version"), game.run(`git -C "$CLONE" rev-parse HEAD`)[:12]; !strings.Contains(got, "+"+want+" ") {
+	if got, want := host.run("trunkline version"), game.run(`git -c safe.directory="$CLONE" -C "$CLONE" rev-parse HEAD`)[:12]; !strings.Contains(got, "+"+want+" ") {
 		t.Errorf("the host runs %s, want commit %s", got, want)
 	}
 }
@@ -127,7 +127,7 @@ func (g *gitHub) run(job string) (log string, err error) {
 	for _, step := range g.Jobs[job].Steps {
 		switch action, _, _ := strings.Cut(step.Uses, "@"); action {
 		case "actions/checkout":
-			runner.run(fmt.Sprintf("git clone --quiet %q .", g.game.dir))
+			runner.run(fmt.Sprintf("git -c safe.directory=%[1]q clone --quiet %[1]q .", g.game.dir))
 		case "actions/cache":
 			// node_modules is cached too, which spares all jobs but the first an installation.
 			runner.run(fmt.Sprintf("cp -al %q/. .", g.cache))

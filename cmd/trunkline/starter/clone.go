@@ -109,12 +109,12 @@ func findCommit(ctx context.Context, repository, ref string) string {
 	if !isRepository(repository) {
 		return ""
 	}
-	hash, _ := git(ctx, repository, "-c", "safe.directory="+filepath.ToSlash(repository), "rev-parse", "--verify", ref+"^{commit}")
+	hash, _ := git(ctx, repository, "rev-parse", "--verify", ref+"^{commit}")
 	return hash
 }
 
 func git(ctx context.Context, dir string, args ...string) (string, error) {
-	out, err := exec.CommandContext(ctx, "git", append([]string{"-C", dir}, args...)...).Output()
+	out, err := exec.CommandContext(ctx, "git", append([]string{"-c", "safe.directory=" + filepath.ToSlash(dir), "-C", dir}, args...)...).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return "", errors.New(strings.TrimSpace(string(exit.Stderr)))
 	}

@@ -96,6 +96,6 @@ func (d directory) commit(version string) (hash string) {
 				os.Stdout.WriteString("`+version+` ran " + os.Args[len(os.Args)-1])
 			}
 		}`)
-	return d.run(`git add .; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet --message change
-		git rev-parse HEAD`)
+	return d.run(`git add .; git -c safe.directory="$PWD" -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet --message change
+		git -c safe.directory="$PWD" rev-parse HEAD`)
 }
