@@ -25,7 +25,7 @@ func TestDeployedGameReportsItsStatus(t *testing.T) {
 	}
 
 	host.run("systemctl start game-backup")
-	host.run("systemd-run --unit lock bash -c 'exec 9>/run/game-deploy.lock; flock 9; sleep infinity'; while flock -n /run/game-deploy.lock true; do sleep 0.1; done")
+	host.run("systemd-run --unit lock bash -c 'exec 9>/run/game-deploy.lock; flock 9; sleep infinity'; while flock -n /run/game-deploy.lock true; do sleep 0.1; done") // holds the lock, and polls
 	if s := game.hasProblems(""); !s.Deploying || s.LastBackup == nil {
 		t.Errorf("after a backup and during a deploy, the status is %+v", s)
 	}

@@ -81,9 +81,9 @@ cd "$(dirname "$0")"; exec >&2
 case "$*" in
   -G*) echo "Bad configuration option" ;;
   *BatchMode=yes*down*) touch dialed.$$
-    for _ in $(seq 300); do [ "$(ls dialed.* | wc -l)" = 2 ] && echo "Connection timed out" && break; sleep 0.1; done ;;
+    for _ in $(seq 300); do [ "$(ls dialed.* | wc -l)" = 2 ] && echo "Connection timed out" && break; sleep 0.1; done ;; # polls
   *BatchMode=yes*) echo "Permission denied (publickey,password)." ;;
-  *) mkdir prompt && sleep 0.2 && rmdir prompt && echo "Wrong password" ;;
+  *) mkdir prompt && sleep 0.2 && rmdir prompt && echo "Wrong password" ;; # a user types the password
 esac
 exit 255
 `), 0o755))
