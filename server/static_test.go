@@ -17,8 +17,10 @@ func TestSiteGetsAllPathsButTheNodesOwn(t *testing.T) {
 		"/trunkline.js", "/readyz", "/.well-known/jwks.json", "/room/x", "/users/7", "/tunnel/v1", "/registerApp", "/discovery/v2/ping",
 		app, "/connect" + app, app + "/users/7", "/lobby/v2" + app + "/list/public", "/rooms/v1" + app + "/health",
 	}
-	free := []string{"/about", "/assets/x.js", "/play/users/7", "/connect/four", "/lobby/v2/x/list/public", "/team/create", "/.well-known/x",
-		"/health", "/rooms/v1/x/health"}
+	free := []string{
+		"/about", "/assets/x.js", "/play/users/7", "/connect/four", "/lobby/v2/x/list/public", "/team/create", "/.well-known/x",
+		"/health", "/rooms/v1/x/health",
+	}
 	cfg := loopbackConfig()
 	cfg.Static, cfg.PublicURL = t.TempDir(), "http://example.test/edge"
 	for _, path := range append(own, append(free, "/index.html")...) {
