@@ -65,7 +65,7 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	variants.deployBad(`if (saved) throw new Error("a bad release")`, "load")
 	variants.deployBad(`room.every(50, () => { if (room.sessions.length) throw new Error("a bad release"); })`, "every")
 	variants.deploySlowAndGoBack()
-	deployAgain(game, host, withFlags(releaseAgain, "--watch 1s")) // a longer watch could outlast the match's room
+	deployAgain(game, host, withFlags(releaseAgain, "--watch 1s"))
 	for _, p := range []pilot{ann, bob} {
 		p.WaitUntil(`$("section[aria-label=Result]")`)
 		p.awaitOneMatchEach()
@@ -162,6 +162,7 @@ func changeShooter(game project) {
 	if !strings.Contains(match, anchor) {
 		game.t.Fatalf("server/arena.ts lacks %q", anchor)
 	}
+	match = strings.Replace(match, "LINGER_MS = 15_000", "LINGER_MS = 3_600_000", 1) // its deletion would close the players' sockets
 	game.write("server/arena.ts", strings.Replace(match, anchor, "game.endTick = Math.min(game.endTick, game.tick + 60);\n"+anchor, 1))
 	game.write("web/main.tsx", game.read("web/main.tsx")+`document.title = "Second release";`)
 }
