@@ -61,7 +61,8 @@ func openGate(out io.Writer) (*gate, error) {
 
 func (g *gate) visit(j job, mayReuse bool) (err error) {
 	r := loadRecord(g.recordPath(j))
-	if r.reused = mayReuse && r.isReusable(g.logs); r.reused {
+	r.reused = mayReuse && r.isReusable(g.logs)
+	if r.reused {
 		fmt.Fprintf(g.out, "== %s has already passed on this commit\n", j.target)
 	} else if r, err = g.attempt(j, r); err != nil {
 		return err

@@ -25,7 +25,8 @@ func managerOf(project string) packageManager {
 		{name: "yarn", lockfile: "yarn.lock", keepLockfile: "--frozen-lockfile"},
 	}
 	for _, m := range managers {
-		if m.hasLockfile = exists(filepath.Join(project, m.lockfile)); m.hasLockfile {
+		m.hasLockfile = exists(filepath.Join(project, m.lockfile))
+		if m.hasLockfile {
 			return m
 		}
 	}

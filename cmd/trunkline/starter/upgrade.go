@@ -201,7 +201,8 @@ func (r *upgradeRun) finish() []string {
 		return r.notes
 	}
 
-	if r.keepsOld = len(r.edited) > 0; r.keepsOld {
+	r.keepsOld = len(r.edited) > 0
+	if r.keepsOld {
 		r.note("The previous %s can be found in %s.", strings.Join(r.edited, ", "), r.swap.old)
 	}
 	if exists(filepath.Join(r.Project, localDir, "trunkline-linux")) {
