@@ -1,4 +1,5 @@
-// Package deploy puts a game on the hosts in its deploy.yaml, over SSH. docs/internals/design/deploy.md explains the rules.
+// Package deploy puts a game on the hosts in its deploy.yaml, and inspects it there, over SSH. docs/internals/design/deploy.md explains
+// the rules.
 //
 // A deploy keeps no state of its own. It inspects the hosts, checks everything, and then does the steps that are missing, so running it
 // again resumes it.
@@ -38,7 +39,7 @@
 //	console.go     forwarding its console
 //	logs.go        merging and following their logs; the files logs_*.go read and filter them
 //
-// [Run], [Rollback] and [Restore] own the package's goroutines, which end when they return.
+// The package's goroutines end with the exported call that starts them.
 package deploy
 
 import (
