@@ -29,7 +29,7 @@ bench-rooms-durable: build $(JS_TOOLS) $(JS)/bench/durable/node_modules/.package
 	@command -v $(DURABLE_NODE) >/dev/null || $(MAKE) $(RUNTIMES)
 	unshare --net sh -c 'ip link set lo up && exec "$$@"' - $(DURABLE_NODE) $(JS)/bench/durable/main.js $(DURABLE)
 
-bench-docs: build-bench ## run further benchmarks of docs/reference/performance.md, beside bench-peers; needs an idle machine
+bench-docs: build-bench ## measure crowds, transports, requests, uploads, isolation and reconnect storms; needs an idle machine
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
 	-bin/trunkline-bench crowd --conns 10000
 	-bin/trunkline-bench crowd --conns 40000

@@ -176,7 +176,7 @@ func (c *latencyStats) String() string {
 	return fmt.Sprintf("%.1f%% within 5 ms of the best region, %.1f%% beyond 50 ms, %.1f ms on average", 100*c.near/c.n, 100*c.far/c.n, c.excess/c.n)
 }
 
-// With -v -connections 300000, this test prints the table in docs/reference/performance.md.
+// With -v -connections 300000, this test prints how quickly each method learns.
 func TestLearningLeadsMoreClientsToTheBestRegion(t *testing.T) {
 	for name, c := range map[string]struct {
 		database  bool
