@@ -75,8 +75,11 @@ type Assignment struct {
 // Cause tells why a room has left a backend.
 type Cause string
 
-// These are the values of Cause, which tells why a room has left a backend. [Cause.Sentence] describes each one, and
-// docs/operations/troubleshooting.md the ambiguous ones.
+// These are the values of Cause, which [Cause.Sentence] describes. Some have a second meaning:
+//   - CauseDisconnected: a Hathora backend stopped.
+//   - CauseSilent: the backend stopped reading.
+//   - CauseReleased: a move failed after the save.
+//   - CauseRemoved: the room ended with its Hathora backend.
 const (
 	CauseDisconnected  Cause = "backend-disconnected"
 	CauseSilent        Cause = "backend-silent"
