@@ -40,15 +40,16 @@ func TestPackageFromAWindowsCloneNeedsOnlyGo(t *testing.T) {
 func TestOwnGameIsBuiltAsTheGuideSays(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node", "npm")
+	const page = "operations/without-starter.md"
 	p := newProject(t, append(os.Environ(), "npm_config_offline=true", "npm_config_audit=false"))
 	p.write("backend.mjs", `import { serve } from "@trunkline/backend"; import { name } from "./game.mjs"; console.log(name, typeof serve);`)
 	p.write("game.mjs", `export const name = "arena";`)
-	p.write("build.mjs", blockOf(t, deployPage, "copyFileSync"))
+	p.write("build.mjs", blockOf(t, page, "copyFileSync"))
 	backend, err := filepath.Abs("../../sdk/js/backend")
 	harness.Check(t, err)
 	p.run(fmt.Sprintf(`mkdir -p web dist/stale; touch web/index.html; cp -r %q linked; npm install ./linked`, backend))
 
-	p.run(blockOf(t, deployPage, "scripts.build") + "npm run build")
+	p.run(blockOf(t, page, "scripts.build") + "npm run build")
 
 	out := p.run(`test -e dist/web/index.html; test ! -e dist/stale; test -z "$(find dist -type l)"
 		rm -r linked node_modules; echo '{ "type": "module" }' >dist/server/package.json; node dist/server/main.js`)

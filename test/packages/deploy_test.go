@@ -14,10 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-const (
-	deployPage = "build/deploy.md"
-	gameURL    = "https://" + serverName
-)
+const gameURL = "https://" + serverName
 
 // These are the commands of a project from 0.6.0, which has its own scripts.
 const (
