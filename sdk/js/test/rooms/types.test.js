@@ -11,7 +11,7 @@ const readPage = (name) => readFileSync(inSDK(`../../docs/build/${name}.md`), "u
 const guide = [
   "typed-rooms", "views", "frontend", "lifecycle", "store", "alarms", "tasks", "posts", "logins", "http", "crashes", "testing", "rollouts",
   "realtime-rooms", "quick-match", "colyseus", "action-tutorial",
-].map(readPage).join("\n");
+].map(readPage).concat(readFileSync(inSDK("../../README.md"), "utf8")).join("\n");
 
 /** Stand-ins for the two files that the action tutorial keeps from the starter, which need Vite and pg. */
 const STARTER_FILES = {
