@@ -99,27 +99,62 @@ var places = map[string][]entrance{
 	"`/room/`, path rules": {roomPath, tokenRoute},
 }
 
-func readDifferences(t *testing.T) differenceTable {
+// row is a change of some parts of a request or a response. Each field is written as in the manual.
+type row struct{ side, parts, when, where, changes string }
+
+// caddyChanges lists what Caddy 2.6 changes, but the nodes do not.
+var caddyChanges = []row{
+	{"request", "Accept-Encoding, Via", "", "everywhere", untouched}, // requests gzip; later versions add Via
+	{"response", "Server, Via", "", "everywhere", untouched},
+	{"request", "URL", "unescaped characters", "everywhere", untouched},                    // re-escapes the path, and decodes %2F
+	{"request", "X-Forwarded-For", "a trusted proxy has sent it", "everywhere", untouched}, // appends the proxy's address
+	{"request", "trailers", "", "everywhere", untouched},
+	{"response", "Alt-Svc", "", "routes", untouched},
+	{"response", "Upgrade, Connection", "status 426", "everywhere", untouched},
+	{"response", "Content-Type", "the server sends none", "everywhere", untouched},
+	{"response", "body", "an aborted stream", "everywhere", untouched},   // closes the stream as if it were complete
+	{"response", "status", "a malformed chunk", "everywhere", untouched}, // returns 502 instead of 400
+}
+
+// documentedRows returns the rows of the manual's tables.
+func documentedRows(t *testing.T) (rows []row) {
 	page, err := os.ReadFile("../../docs/reference/http-differences.md")
 	harness.Check(t, err)
-	_, rows, _ := strings.Cut(string(page), "---|\n")
-	rows, _, _ = strings.Cut(rows, "\n\n")
+	for section := range strings.SplitSeq(string(page), "\n## ") {
+		heading, _, _ := strings.Cut(section, "\n")
+		_, body, _ := strings.Cut(section, "---|\n")
+		body, _, _ = strings.Cut(body, "\n\n")
+		side := map[string]string{"Requests": "request", "Responses": "response"}[heading]
+		for line := range strings.Lines(body) {
+			cells := strings.Split(strings.Trim(line, "|\n"), "|")
+			cell := func(i int) string { return strings.TrimSpace(cells[i]) }
+			switch {
+			case side != "" && len(cells) == 4:
+				changes, _, _ := strings.Cut(cell(3), ":") // the rest is an explanation
+				rows = append(rows, row{side, strings.ReplaceAll(cell(0), "`", ""), cell(1), cell(2), changes})
+			case heading == "Statuses" && len(cells) == 3:
+				for when := range strings.SplitSeq(cell(1), ", or ") {
+					rows = append(rows, row{"response", "status", when, cell(2), "status " + cell(0)})
+				}
+			default:
+				t.Fatalf("this row does not fit the section %q: %s", heading, line)
+			}
+		}
+	}
+	return rows
+}
+
+func readDifferences(t *testing.T) differenceTable {
 	table := differenceTable{}
-	for row := range strings.Lines(rows) {
-		cells := strings.Split(row, "|")
-		if len(cells) != 8 {
-			t.Fatalf("this row does not have six cells: %s", row)
+	for _, r := range append(documentedRows(t), caddyChanges...) {
+		if places[r.where] == nil {
+			t.Fatalf("this row has an unknown place: %v", r)
 		}
-		cell := func(i int) string { return strings.TrimSpace(cells[i]) }
-		side, names, when, where, changes := cell(1), strings.ReplaceAll(cell(2), "`", ""), cell(3), cell(4), cell(5)
-		if places[where] == nil {
-			t.Fatalf("this row has an unknown place: %s", row)
-		}
-		for _, at := range places[where] {
-			for name := range strings.SplitSeq(names, ", ") {
-				for change := range strings.SplitSeq(changes, " or ") {
+		for _, at := range places[r.where] {
+			for name := range strings.SplitSeq(r.parts, ", ") {
+				for change := range strings.SplitSeq(r.changes, " or ") {
 					change, dependsOnTiming := strings.CutPrefix(change, "sometimes ")
-					table[claim{at, strings.ToLower(side + " " + name), when, change}] = dependsOnTiming || change == untouched
+					table[claim{at, strings.ToLower(r.side + " " + name), r.when, change}] = dependsOnTiming || change == untouched
 				}
 			}
 		}

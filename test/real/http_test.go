@@ -32,7 +32,7 @@ const trustedProxyIP = "127.0.0.2"
 // Rule web.3: A request and its response change only as documented.
 //
 // Each probe goes to one server directly, through Caddy, and through two nodes and an agent. Whatever is not the same on all three
-// ways needs a row in the documentation, and each row needs a probe that shows it.
+// ways needs a row in the documentation or in caddyChanges, and each documented row needs a probe that shows it.
 func TestHTTPDiffersOnlyAsDocumented(t *testing.T) {
 	// Not parallel, because it keeps the processors busy, and other tests would miss their heartbeats.
 	testenv.NeedTools(t, "caddy")
