@@ -19,9 +19,9 @@ import (
 
 const (
 	cookieName     = "trunkline_console"
-	cookieLifetime = 12 * time.Hour
-	codeLifetime   = time.Minute
-	maxCodesPerApp = 16 // operators count as one app
+	cookieLifetime = 12 * time.Hour // how long a console login lasts
+	codeLifetime   = time.Minute    // how long the link from `trunkline console` works
+	maxCodesPerApp = 16             // operators count as one app
 )
 
 // loginCodes holds the unused one-time codes that this node has issued for logging a browser in to the console.
