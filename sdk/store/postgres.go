@@ -25,6 +25,8 @@ import (
 // Only [ListRooms] and [ReadRoom] accept the answers of such a server.
 type Postgres struct {
 	// DB connects to the primary server. Unless SetMaxOpenConns has given it a limit, its buckets run 10 statements at a time.
+	// Set SetMaxIdleConns to the pool's size. For a distant server, save a round trip by having pgx's stdlib.OptionShouldPing ping only
+	// connections that have been idle for 5 seconds.
 	DB *sql.DB
 	// Prefix separates the stores that share a table, such as "chess". It is optional, and has at most 1,024 bytes.
 	Prefix string
