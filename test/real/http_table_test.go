@@ -110,6 +110,7 @@ var caddyChanges = []row{
 	{"request", "X-Forwarded-For", "a trusted proxy has sent it", "everywhere", untouched}, // appends the proxy's address
 	{"request", "trailers", "", "everywhere", untouched},
 	{"response", "Alt-Svc", "", "routes", untouched},
+	{"response", "100 Continue", "the server refuses an upload", "everywhere", untouched},
 	{"response", "Upgrade, Connection", "status 426", "everywhere", untouched},
 	{"response", "Content-Type", "the server sends none", "everywhere", untouched},
 	{"response", "body", "an aborted stream", "everywhere", untouched},   // closes the stream as if it were complete
