@@ -4,6 +4,9 @@
 // The package does no I/O, starts no goroutines and allocates nothing per frame. Decoders validate lengths before they
 // allocate memory.
 //
+// This comment is the specification for authors of backend SDKs and agents. [Features] has the feature bits, and testdata/frames.json has
+// sample frames. Authors of clients need only docs/reference/protocols.md.
+//
 // # A native connection
 //
 // The dialer sends a hello. A backend then sends Register and its Hold frames, and a client sends Connect. The node responds
@@ -22,6 +25,14 @@
 //
 // A native WebSocket (subprotocol trunkline.v1) carries the same bytes. Each binary message holds one or more whole frames.
 // The first message starts with the hello.
+//
+// The node's hello has the highest common version in both fields, and the features that both ends offer. Without a common version, the node
+// closes with 4500.
+//
+// A backend's connection is a tunnel. It uses TCP port 7147, with or without TLS, or a WebSocket at TunnelPath on the client port, whose
+// binary messages split the byte stream at arbitrary points. The node rejects that WebSocket with 400 if TunnelSubprotocol or required TLS is
+// missing, 403 if it has an Origin header or --client-port-tunnels forbids it, and 503 while the node is stopping or has no lease. On an
+// app's own host, that path belongs to the app.
 //
 // # Frames
 //
@@ -165,6 +176,56 @@
 // "lease ms" is the longest lease that the node grants, or 0 if the backend needs none. ConnectBody and JoinBody contain the
 // room's name, which RoomOf converts to the ID used in frames.
 //
+// # Registration and leases
+//
+// B's incarnation is random for each process, and its name stays the same across restarts. The [Extras] count toward "held" and MaxHeld. B
+// always sends Extras.Attempt, counting from 1, so that the cluster can reject a delayed registration, and ignores a NotOwner for that entry.
+// With FeatureExistingApp, O closes with 4502 unless it knows the app.
+//
+// With FeatureLease, B runs rooms only while it holds a lease and the tunnel is open. It sends at least four Heartbeats per "lease ms".
+// B keeps its rooms if it reconnects within the grace period with the same name and incarnation. O then reopens each session with Resumed,
+// after the last acknowledged message, and B acknowledges and drops duplicates. After a Grace frame, B asks for the new period in every
+// registration.
+//
+// B sends GoAway when it exits, and its rooms move immediately. After O's GoAway, B registers with another node while it keeps the old tunnel
+// open, and ignores the leases that the old tunnel grants. If the other node closes with 1012, those leases are valid again. After any other
+// failure, B closes the old tunnel. A probed node that cannot register B immediately closes with 1012, or with 1002 if it lacks FeatureLeave.
+// The index of a Finish frame is one of the steps from [FinishTime] to [FinishBusy]. FinishPaused holds new requests for five seconds.
+//
+// # Rooms and sessions
+//
+// A room's epoch increases with each assignment to a backend, and frames with another epoch are dropped. A new room starts with NewRoom,
+// and O tries another backend if B does not reply in time. An existing room starts with its first Open. With FeatureAlarms, B replies to
+// every load with RoomAccept or RoomRefuse, because requests by name may be waiting for that reply. A RoomRefuse may have these codes:
+//
+//	CodeUnknownKind               the data of a NewRoom selects an unknown kind
+//	4000, with ReasonUnknownKind  an existing room has an unknown kind
+//	1011                          the room failed on this backend, so O tries others before it closes the sessions
+//
+// If the Open that triggered the load had no room name, any code but 1011 closes only the callers that used the ID. O places the room again
+// for those that used the name.
+//
+// B rejects a session by sending Close instead of Accept. It drops duplicate messages, and sends Repeat if a number is skipped. It sends
+// Lost before it acknowledges a message whose handler failed. With FeatureResume, B keeps a session for the resume window after a Close with
+// CodeAbnormal; see docs/internals/design/delivery.md. Without it, B sends Gap to each resumed session that may have missed messages.
+//
+// B sends Stall when a room has made no progress for a second, unless its own handler is the cause, and reports every ongoing stall again on
+// a new tunnel. It reports a slow function of the application with WaitSlowHandler.
+//
+// After RoomStore, B handles all earlier messages and saves the room. It then sends the acknowledgements, one Handled per client, and
+// RoomRelease. The next backend skips the messages that those frames cover. Without FeatureSave, a room moves only if the operator passes
+// --discard-state, or B reports LoadFailed.
+//
+// # Flow control
+//
+// In each direction, a room starts with the "credit" from the receiver's Register or Registered as its window, which is at least 256 KiB. A
+// reliable message costs its payload plus 64 bytes, and the receiver returns that amount with Credit once it has consumed the message.
+// Control frames cost nothing, and may overtake other frames.
+//
+// A sender starts a large message only when it has credit for all of it, or for three quarters of a window. With FeatureWindows, the later
+// fragments may exceed the credit by up to MaxWindow. Partially sent messages may total 32 MiB, and the receiver closes the tunnel at 64 MiB.
+// A message from B that exceeds MaxMessage less 2 KiB closes the tunnel too.
+//
 // # HTTP requests and WebSocket upgrades
 //
 // With FeatureRequests, an Open may carry a RequestHead. B's first reliable message in such a session, not counting an
@@ -176,7 +237,8 @@
 // the messages that it has written to the client, at least once for each quarter of ResponseWindow. The session is never
 // resumed: if it loses its channel, E decides whether to repeat the request in a new session. Before RoomRelease, B closes
 // each request whose handler has begun, and afterwards it begins none. O closes the others with CodeUnhandled.
-// If E cancels a request at its time limit, the Close has ReasonRequestTimeout.
+// If E cancels a request at its time limit, the Close has ReasonRequestTimeout. B pauses while ResponseWindow is unacknowledged. It
+// responds to RequestRepeated with 502, unless it can deduplicate the request by its Idempotency-Key.
 //
 // With RequestStreamed, the body is a series of messages that begin with BodyPart, and a last one that begins with BodyEnd. The
 // head has Content-Length if the client has stated one. B starts the handler at the first message. It returns the room's credit
@@ -185,13 +247,14 @@
 // may then precede the first message. If B lacks FeatureProxy, O ends the session with CodeNoProxy instead of opening it.
 //
 // If B has FeatureProxy or FeatureWindows and the request RequestExtended, the sender of either body may enlarge its window up to
-// MaxWindow. It may overdraw the room's credit by as much, on a tunnel and between nodes.
+// MaxWindow, counting 64 more bytes for each message. It may overdraw the room's credit by as much, on a tunnel and between nodes.
 //
 // With RequestExtended, interim responses may precede the final one, each as a message with only a ResponseHead that has
 // ResponseInterim. The final head may have ResponseTrailers, and the header Trailer.
 //
 // A session with AgentTransport is a WebSocket, and an ordinary session. After status 101, E completes the upgrade. Any other
-// status rejects it, and has its whole body in the same message. A resumed session gets no second ResponseHead.
+// status rejects it, and has its whole body in the same message. A resumed session gets no second ResponseHead. Without ResponseMarked,
+// E sends B's messages as text if they are valid UTF-8.
 //
 // # Alarms
 //
@@ -210,8 +273,9 @@
 // # Posts
 //
 // A room's posts are in its store until their target has committed them. B sends them in batches. O checks that B has the sender, and
-// makes one POST request to the target, with RequestWake, RequestServer and the batch as its body. A backend that does not support posts
-// treats that as a wake, and answers 204. O answers each frame once, at the latest after 30 seconds. A name has a u8 length.
+// makes one POST request to the target, with RequestWake, RequestServer and the batch as its body. The target responds with 200 and a
+// PostAnswer after its commit. A backend that does not support posts treats the request as a wake, and answers 204. O answers each frame
+// once, at the latest after 30 seconds. A name has a u8 length.
 //
 //	PostRequest  │ [0 u8, 2 u8, region] │ [0 u8, retries u8, sender's kind] │ target's name │ PostBatch │
 //	PostResult   │ status u16 │ code u16 │ PostAnswer, or a reason │
@@ -220,8 +284,9 @@
 //
 // The region needs MorePostRegions. If the target needs a backend, O places it as if the request came from that region.
 //
-// The second part in brackets needs MoreRetries, and reaches the target as two headers. If the handler has thrown for the first post of a
-// batch whose sender retries, the target answers with status 500. A target that refuses its load may first answer the batches that wait.
+// The second part in brackets needs MoreRetries, and reaches the target as the headers Trunkline-Kind and Trunkline-Retries. If the handler
+// has thrown for the first post of a batch whose sender retries, the target answers with status 500. A target that refuses its load may
+// first answer the batches that wait.
 //
 // A GET request with RequestWake and the target /waiting asks a room for its [Waiting]. With /waiting/COUNTER/NAME, it makes the room
 // give up its posts up to that counter, to the room with that name in hexadecimal digits.
@@ -237,8 +302,8 @@
 //
 // The seq of a Fetch frame identifies the fetch on this tunnel. The index FetchBegin starts a message and states its size, and
 // FetchMore continues it. These frames need no credit, and keep no order with a room's frames, because the room may be waiting.
-// B cancels a fetch with FetchAbort, which gets no answer. O sends FetchAbort with a reason if it can give no response. Each end
-// ignores the frames of a fetch that has ended there, and all fetches end with their tunnel.
+// B cancels a fetch with FetchAbort, which gets no answer. O sends FetchAbort with a reason if it can give no response, at the latest after
+// 65 seconds. Each end ignores the frames of a fetch that has ended there, and all fetches end with their tunnel.
 //
 // # Traces
 //

@@ -2,7 +2,7 @@
 //
 // A frame passes Tunnel (the socket), Router (all rooms) and RoomState (one room's handlers). RoomState and SessionState survive a
 // reconnect. Their parts on the current tunnel are Uplink and Channel. An HTTP request is an Exchange in its room's RoomRequests, and
-// ends with its tunnel. docs/reference/protocols.md describes the frames and epochs.
+// ends with its tunnel. wire/doc.go describes the frames and epochs.
 
 /// <reference types="node" preserve="true" />
 
