@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"regexp"
@@ -65,21 +66,49 @@ func TestDocsListEverySetting(t *testing.T) {
 	for _, f := range flagsOf(t, "serve") {
 		if f.Group.Key != group {
 			group = f.Group.Key
-			fmt.Fprintf(&b, "\n### %s\n\n| Flag | Default in `serve` | In `dev` | Description |\n|---|---|---|---|\n", group)
+			fmt.Fprintf(&b, "\n### %s\n\n| Flag | Default | Description |\n|---|---|---|\n", group)
 		}
 		flag := strings.TrimSpace("--" + f.Name + " " + placeholder(f))
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", codeCell(flag), codeCell(f.Default), codeCell(dev[f.Name]), strings.ReplaceAll(flagHelp(f.Value), "|", `\|`))
+		defaults := codeCell(f.Default)
+		if dev[f.Name] != f.Default {
+			defaults = strings.TrimSpace(defaults + " (in dev: " + cmp.Or(codeCell(dev[f.Name]), "none") + ")")
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", codeCell(flag), defaults, strings.ReplaceAll(flagHelp(f.Value), "|", `\|`))
 	}
 	checkGenerated(t, "reference/configuration.md", "settings", b.String())
 }
 
+// internalMetric matches the metrics that the manual lists only by name, unless an alert rule or a dashboard uses them.
+var internalMetric = regexp.MustCompile(`^trunkline_(control|dns|edge|lease|link|login|node|quic|raft|relay|table|token|tunnel|udp)_`)
+
 func TestDocsListEveryMetric(t *testing.T) {
-	var b strings.Builder
-	b.WriteString("\n| Metric | Description |\n|---|---|\n")
-	for _, m := range admin.MetricsReference() {
-		fmt.Fprintf(&b, "| %s | %s |\n", codeCell(m.Name), m.Text)
+	var monitoring []byte
+	for _, name := range []string{"alerts/trunkline.rules.yml", "grafana/trunkline.json", "grafana/trunkline-apps.json"} {
+		text, err := os.ReadFile("../../deploy/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		monitoring = append(monitoring, text...)
 	}
-	checkGenerated(t, "reference/metrics.md", "metrics", b.String())
+
+	var described, named strings.Builder
+	described.WriteString("\n| Metric | Description |\n|---|---|\n")
+	group := ""
+	for _, m := range admin.MetricsReference() {
+		prefix := internalMetric.FindString(m.Name)
+		isMonitored := regexp.MustCompile(m.Name + `(_bucket|_sum|_count)?\b`).Match(monitoring)
+		switch {
+		case prefix == "" || isMonitored:
+			fmt.Fprintf(&described, "| %s | %s |\n", codeCell(m.Name), m.Text)
+		case prefix == group:
+			fmt.Fprintf(&named, ",\n  %s", codeCell(m.Name))
+		default:
+			group = prefix
+			fmt.Fprintf(&named, "\n- %s", codeCell(m.Name))
+		}
+	}
+	checkGenerated(t, "reference/metrics.md", "metrics", described.String())
+	checkGenerated(t, "reference/metrics.md", "diagnostics", named.String()+"\n")
 }
 
 func TestDocsListEveryCommand(t *testing.T) {

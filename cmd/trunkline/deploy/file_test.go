@@ -98,3 +98,17 @@ func TestFileErrorsNameTheLine(t *testing.T) {
 		}
 	}
 }
+
+func TestDocsListEveryKey(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/configuration.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "## deploy.yaml\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, key := range topKeys {
+		if !strings.Contains(section, "\n| `"+key+"` |") && !strings.Contains(section, "\n| `"+key+"[]") {
+			t.Errorf("configuration.md has no row for %s", key)
+		}
+	}
+}
