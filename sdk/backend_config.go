@@ -74,7 +74,8 @@ type BackendConfig struct {
 	// Event streams are not waited for. The default is 20 seconds, and the maximum is one hour.
 	FinishWithin time.Duration
 	// Keep is the size of each session's send buffer in bytes. The buffer keeps unacknowledged messages for resending. A client
-	// that misses more is notified of a gap. The default is 1 MiB, and the maximum is 32 MiB.
+	// that misses more is notified of a gap. The default is 1 MiB, and the maximum is 32 MiB. A buffer can use up to 2.5 times
+	// as much memory.
 	Keep int
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int

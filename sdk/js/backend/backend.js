@@ -183,7 +183,8 @@ const REJECTIONS = {
  */
 
 /**
- * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks.
+ * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks. If `handlers` is a class instance, declare `kinds`,
+ * `post`, `postFailed` and `dryRun` as fields, because methods with those names are ignored.
  * @template [RoomData=any] the type of `room.data`
  * @template [SessionData=any] the type of `session.data`
  * @overload

@@ -216,7 +216,7 @@ export class Room {
     return this.#done;
   }
 
-  /** Yields incoming messages until the room is closed. */
+  /** Yields incoming messages until the room is closed. If over 16 MiB are unread, it drops the oldest and emits `gap`. */
   async *[Symbol.asyncIterator]() {
     for (;;) {
       for (let m; (m = this.#read());) yield m[0];

@@ -27,7 +27,11 @@ export function decodersOf(headers) {
   return decoders.length === codings.length ? decoders : [];
 }
 
-/** Reports whether a response comes from `fetch`, and no longer has the coding that its headers name. @param {Response} response */
+/**
+ * Reports whether a response comes from `fetch`, and no longer has the coding that its headers name. It cannot see that `fetch` has skipped
+ * decoding, as with Bun's `decompress: false`, so a handler must then return `new Response(r.body, r)`.
+ * @param {Response} response
+ */
 export function wasDecoded({ url, status, headers }) {
   const coding = url && headers.get("content-encoding");
   if (!coding) return false;

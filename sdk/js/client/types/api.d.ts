@@ -41,6 +41,7 @@ export declare function post({ nodes, app }: App, path: string, time: number, bo
 /**
  * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set. `region` names
  * the room's home. The app's own server passes its secret as `token`, which exempts it from an agent's limits for users.
+ * It cannot create a typed room.
  * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string, region?: string }} options
  * @returns {Promise<string>}
  */

@@ -124,6 +124,6 @@ export declare class Room {
     }): number;
     /** Waits up to 5 s for the backend to handle all messages, then leaves the room. It reports the others as `lost`. */
     close(): Promise<void>;
-    /** Yields incoming messages until the room is closed. */
+    /** Yields incoming messages until the room is closed. If over 16 MiB are unread, it drops the oldest and emits `gap`. */
     [Symbol.asyncIterator](): AsyncGenerator<Message, void, unknown>;
 }

@@ -9,7 +9,8 @@ import { checkCount, checkOptions } from "./options.js";
  * The options of `call`.
  * @typedef {object} CallOptions
  * @property {boolean} [unsaved] the call may only read and send events, and causes no write to the store. A crash may lose or repeat it
- * @property {RateLimit} [rateLimit] further calls are refused with "rate-limited"
+ * @property {RateLimit} [rateLimit] further calls in its sliding window are refused with "rate-limited". Calls count when they run, and
+ *   windows longer than a second are saved with the room. The refusals are committed too, so a limit does not reduce writes to the store
  */
 /** @template Options @typedef {"rateLimit" extends keyof Options ? Refusal<"rate-limited"> : never} Limited */
 

@@ -29,7 +29,8 @@ import { isServerCall, receiveServerCall } from "./calls/server-calls.js";
  * @typedef {object} TypedOptions
  * @property {number} [functionTimeout] the milliseconds after which an async function fails, and changes nothing. A function that blocks the
  *   event loop for that long, and for at least 5 seconds, ends the process instead. There is no limit by default
- * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker
+ * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker. It is
+ *   not awaited, and does not receive refusals
  * @property {readonly ("join" | "tick")[]} [dryRun] the functions that a rollout also runs on its copy of a room, besides the constructor,
  *   `migrate` and `view`. List those that have no outside effects, or that skip them if `isDryRun()` is true
  * @property {boolean} [inspect] lets operators and holders of the app's secret read and edit rooms with `trunkline rooms` and the console
@@ -41,7 +42,8 @@ const REJOIN_WAIT_MS = 10_000;
 const LARGE_ROOM = 64 << 10;
 
 /**
- * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
+ * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`. Use it to handle
+ * signals yourself.
  * @param {Rooms} rooms
  * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "maxMessage" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
  *   `maxMessage`, `functionTimeout` and `log` as to `serve`

@@ -43,7 +43,8 @@ export class AlreadyAppliedError extends Error {
 
 /**
  * Returns a typed client for the rooms' methods. Write `connectServer<typeof rooms>()`. Use it only on a server, because it needs the app's
- * secret. It keeps no connection open, so it needs no `await` and no `close`.
+ * secret. It keeps no connection open, so it needs no `await` and no `close`. If your rooms import each other with `.ts` extensions, set
+ * `allowImportingTsExtensions` in the server's tsconfig.json.
  * @template Rooms
  * @param {ServerOptions} [options]
  * @returns {ServerClient<Rooms>}

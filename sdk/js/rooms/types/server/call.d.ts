@@ -10,7 +10,8 @@ export type CallOptions = {
      */
     unsaved?: boolean;
     /**
-     * further calls are refused with "rate-limited"
+     * further calls in its sliding window are refused with "rate-limited". Calls count when they run, and
+     * windows longer than a second are saved with the room. The refusals are committed too, so a limit does not reduce writes to the store
      */
     rateLimit?: RateLimit;
 };

@@ -24,6 +24,7 @@ export declare function clientVersion(): number;
 /**
  * Removes a user from the room, together with the running function's changes. The user's `leave` runs, and all of that user's tabs are
  * closed with a refusal. A user who returns goes through `join`, so keep bans in the state. It does nothing if the user is offline.
+ * If the backend crashes before it has closed the tabs, they rejoin.
  * @param {string} user
  * @param {string} [code] of the refusal, as for `refuse`
  */

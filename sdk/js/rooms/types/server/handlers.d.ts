@@ -13,7 +13,8 @@ export type TypedOptions = {
      */
     functionTimeout?: number;
     /**
-     * receives each exception of a typed room, for an error tracker
+     * receives each exception of a typed room, for an error tracker. It is
+     * not awaited, and does not receive refusals
      */
     onError?: (error: unknown, context: ErrorContext) => unknown;
     /**
@@ -27,7 +28,8 @@ export type TypedOptions = {
     inspect?: boolean;
 };
 /**
- * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`.
+ * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`. Use it to handle
+ * signals yourself.
  * @param {Rooms} rooms
  * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "maxMessage" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
  *   `maxMessage`, `functionTimeout` and `log` as to `serve`

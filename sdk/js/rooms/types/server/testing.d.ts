@@ -6,7 +6,7 @@ import type { TaskInfo } from "./tasks/runner.js";
 import type { TypedOptions, Rooms } from "./handlers.js";
 /**
  * Runs a game on a real node until the test ends, with a store in memory. An exception in a room fails the test, unless you set
- * `allowFailures`. Ticks run only in the step `tick`, unless you set `manualTicks` to false.
+ * `allowFailures`. Ticks run only in the step `tick`, unless you set `manualTicks` to false. A task's work may fail once.
  * @template {Rooms} R
  * @param {TestContext} t the argument of the test's function
  * @param {R} rooms
