@@ -19,7 +19,7 @@ import (
 
 const (
 	maxKeySet    = 64 << 10
-	fetchTimeout = 5 * time.Second
+	fetchTimeout = 5 * time.Second // how long an issuer has to respond
 )
 
 // fetcher downloads documents of up to 64 KiB from issuers, without redirects or proxies. Only the hosts in allowedHosts may

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// These limit the age and the number of the failures that a backend can list for a rollout.
 const (
 	failureLogTTL     = 10 * time.Minute
 	maxLoggedFailures = 512

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxBatch      = 100
+	maxBatch      = 100      // events in one request
 	maxBatchBytes = 64 << 10 // keeps a body below 100 KB, the default limit of Express
 	batchDelay    = 250 * time.Millisecond
 
