@@ -18,12 +18,9 @@ To return to a release, run 'npm run rollback -- --to RELEASE'.`
 }
 
 func (c *liveReleasesCommand) Run(ctx context.Context, w *cli) error {
-	kept, warnings, err := deploy.ListReleases(ctx, deploy.Config{File: c.File, Progress: func(line string) { writeRow(w.stderr, line) }})
+	kept, err := deploy.ListReleases(ctx, deploy.Target{File: c.File, Warn: w.warn})
 	if err != nil {
 		return err
-	}
-	for _, warning := range warnings {
-		w.warn(warning)
 	}
 	return c.printReleases(w, kept)
 }

@@ -26,10 +26,11 @@ type Streams struct {
 // Admin runs trunkline with the arguments on one host, and returns its exit status. It never retries on another host, because the command
 // may have had an effect.
 func Admin(ctx context.Context, t Target, args []string, streams Streams) (status int, err error) {
-	h, err := t.choose(ctx)
+	h, hangUp, err := t.choose(ctx)
 	if err != nil {
 		return 0, err
 	}
+	defer hangUp()
 	options := []string{"-e", "none", "-o", "LogLevel=ERROR"} // no escape character, and no banner in the command's output
 	if streams.IsTerminal {
 		options = append(options, "-t")

@@ -29,10 +29,11 @@ func Console(ctx context.Context, t Target, port uint16, show func(link string) 
 	if err != nil {
 		return fmt.Errorf("serve the console: %w; choose another --port", err)
 	}
-	h, err := t.choose(ctx)
+	h, hangUp, err := t.choose(ctx)
 	if err != nil {
 		return err
 	}
+	hangUp() // the console needs a connection of its own
 
 	// ssh needs the host's port before the command runs. These are below the ephemeral ports, so they are almost always free.
 	remotePort := fmt.Sprint(20000 + rand.IntN(10000))

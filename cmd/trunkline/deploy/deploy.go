@@ -34,7 +34,8 @@
 //	bucket.go      its copy in an S3 bucket
 //	uptime.go      the URL for an uptime service
 //	restore.go     restoring one, which restore_source.go finds
-//	target.go      the hosts that a command for a live game uses
+//	dial.go        the read-only sessions of all commands for a live game
+//	target.go      the hosts that such a command uses
 //	admin.go       running an admin command on one of them
 //	console.go     forwarding its console
 //	logs.go        merging and following their logs; the files logs_*.go read and filter them
@@ -151,7 +152,7 @@ func Rollback(ctx context.Context, cfg Config, to string) error {
 	})
 }
 
-// withFleet runs work on the inspected hosts, and holds their locks unless the access is read-only.
+// withFleet runs work on the inspected hosts, and holds their locks.
 func withFleet(ctx context.Context, cfg Config, f *file, a access, work func(context.Context, *fleet) error) error {
 	sessions, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -30,7 +30,6 @@ type access int
 const (
 	allHosts       access = iota // waits for each host's lock
 	reachableHosts               // does not wait, because a rollback that follows another one would go back one release too far
-	readOnly                     // takes no lock, and skips hosts that are down
 )
 
 // lostHost is a listed host that a command has skipped.
@@ -104,10 +103,15 @@ func (f *fleet) inspect() error {
 		return err
 	}
 	f.nameNodes()
-	if candidates := f.where(func(h *host) bool { return h.env != "" }).hosts; len(candidates) > 0 {
+	f.chooseReference()
+	return nil
+}
+
+func (f *fleet) chooseReference() {
+	candidates := f.where(func(h *host) bool { return h.env != "" }).hosts
+	if len(candidates) > 0 {
 		f.reference = slices.MaxFunc(candidates, func(a, b *host) int { return cmp.Compare(a.serial, b.serial) })
 	}
-	return nil
 }
 
 func (f *fleet) close() {

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,23 +36,26 @@ func (k KeptRelease) String() string {
 // history is the kept releases, newest first.
 type history []KeptRelease
 
-// ListReleases returns the kept releases, newest first, and a warning for each host that is down or behind. It takes no lock.
-func ListReleases(ctx context.Context, cfg Config) (kept []KeptRelease, warnings []string, err error) {
-	f, err := readFile(cfg.File)
+// ListReleases returns the kept releases, newest first, and warns of each host that is down or behind.
+func ListReleases(ctx context.Context, t Target) ([]KeptRelease, error) {
+	hosts, hangUp, err := t.connect(ctx, nil)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	err = withFleet(ctx, cfg, f, readOnly, func(_ context.Context, hosts *fleet) (err error) {
-		for _, h := range hosts.lost {
-			warnings = append(warnings, fmt.Sprintf("skipping %v", h.err))
-		}
-		for _, h := range newReleases(hosts.deployed(), cfg).lagging().hosts {
-			warnings = append(warnings, fmt.Sprintf("%s has missed the last deploy or rollback; repeat that command", h))
-		}
-		kept, err = hosts.history()
-		return err
+	defer hangUp()
+	err = hosts.each(func(h *host) error {
+		out, err := h.run("describe_host", h.address.String())
+		return h.wrap(cmp.Or(err, h.learn(parseFacts(out))))
 	})
-	return kept, warnings, err
+	if err != nil {
+		return nil, err
+	}
+
+	hosts.chooseReference()
+	for _, h := range newReleases(hosts.deployed(), Config{}).lagging().hosts {
+		t.Warn(fmt.Sprintf("%s has missed the last deploy or rollback; repeat that command", h))
+	}
+	return hosts.history()
 }
 
 func (f *fleet) history() (history, error) {

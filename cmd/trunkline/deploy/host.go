@@ -26,6 +26,7 @@ const lockWait = 180
 type host struct {
 	hostLine // with a valid address
 	*shell
+	abort context.CancelFunc // ends a session that dial has opened
 
 	nodeID       string
 	architecture string
@@ -135,17 +136,10 @@ func (h *host) resolve(ctx context.Context) error {
 	return nil
 }
 
-// connect opens the session, and takes the host's lock unless the access is read-only.
+// connect opens the session, and takes the host's lock.
 func (h *host) connect(ctx context.Context, a access, say progress) (err error) {
-	cmd := h.ssh(ctx, nil, "bash", "-s")
-	if a == readOnly { // logs compress well, and /run is in memory, so it has space when the disk is full
-		cmd = h.ssh(ctx, []string{"-C"}, "bash", "-s", "/run")
-	}
-	if h.shell, err = openShell(ctx, cmd); err != nil {
-		return err
-	}
-	if a == readOnly {
-		_, err = h.run("true") // the first step reports a failed connection
+	h.shell, err = openShell(ctx, h.ssh(ctx, nil, "bash", "-s"))
+	if err != nil {
 		return err
 	}
 	if _, err = h.run("lock", "0"); err == nil || a != allHosts || errors.Is(err, errDisconnected) {

@@ -41,26 +41,18 @@ type Logs struct {
 
 // WithLogs connects to the target's hosts, and calls use with their logs.
 func WithLogs(ctx context.Context, t Target, q LogQuery, use func(*Logs) error) error {
-	sessions, cancel := context.WithCancel(ctx)
-	logs := &Logs{query: q, warn: t.Warn}
-	var hosts []*host
-	defer func() {
-		cancel() // closing would wait for an unresponsive host
-		for _, h := range hosts {
-			h.close()
-		}
-	}()
+	found, hangUp, err := t.connect(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer hangUp()
 
-	err := t.visit(sessions, func(h *host) bool {
-		hosts = append(hosts, h)
+	logs := &Logs{query: q, warn: t.Warn}
+	for _, h := range found.hosts {
 		logs.readers = append(logs.readers, newJournal(h, q))
 		if slices.Contains(q.Sources, "database") {
 			logs.readers = append(logs.readers, &postgresLog{host: h})
 		}
-		return false
-	})
-	if err != nil {
-		return err
 	}
 	return use(logs)
 }

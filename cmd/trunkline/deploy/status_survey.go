@@ -5,25 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-)
-
-// surveyLimit ends a session that hangs despite the timeouts in scripts/status.sh, as on a host whose disk has stalled.
-const surveyLimit = time.Minute
-
-var (
-	// unattended overrides a host's usual timeout, because ssh uses the first value of an option.
-	unattended = []string{"-o", "BatchMode=yes", "-o", "ConnectTimeout=8"}
-	// needsPrompt matches the failures of ssh that a password, a passphrase or a confirmation can fix.
-	needsPrompt = regexp.MustCompile(`Permission denied \(|Host key verification failed`)
 )
 
 // survey is what one host has reported for a Status.
@@ -42,53 +30,23 @@ type survey struct {
 	synchronousStandby string   // a node ID
 }
 
-// surveyHosts handles each host on its own, so that one that is down or broken neither delays nor fails the others.
+// surveyHosts handles each host on its own, so that one that is down or broken does not fail the others.
 func surveyHosts(ctx context.Context, f *file) (surveys []*survey) {
-	var terminal sync.Mutex
-	var sessions sync.WaitGroup
-	for _, line := range f.hosts {
-		v := &survey{host: &host{hostLine: line}}
-		surveys = append(surveys, v)
-		sessions.Go(func() { v.err = v.take(ctx, &terminal) })
-	}
-	sessions.Wait()
+	var running sync.WaitGroup
+	hangUp := dial(ctx, f.hosts, func(h *host, err error) bool {
+		v := &survey{host: h}
+		surveys, v.nodeID = append(surveys, v), "" // only a member has a node
+		running.Go(func() {
+			v.err = cmp.Or(v.resolve(ctx), err) // the address tells whether an unreachable host has a copy of the database
+			if v.err == nil {
+				v.err = v.withinLimit(v.gather)
+			}
+		})
+		return false
+	})
+	running.Wait()
+	hangUp()
 	return surveys
-}
-
-// take connects without prompts first. Only a host that needs one waits for the terminal.
-func (v *survey) take(ctx context.Context, terminal *sync.Mutex) error {
-	if err := v.resolve(ctx); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	limit := time.AfterFunc(surveyLimit, cancel)
-	defer limit.Stop()
-
-	err := v.open(ctx, unattended)
-	if err != nil && needsPrompt.MatchString(err.Error()) {
-		limit.Stop()
-		terminal.Lock()
-		err = v.open(ctx, nil)
-		terminal.Unlock()
-		limit.Reset(surveyLimit)
-	}
-	if err == nil {
-		err = v.gather()
-		v.close()
-	}
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("no response within %.0f s", surveyLimit.Seconds())
-	}
-	return err
-}
-
-func (v *survey) open(ctx context.Context, options []string) (err error) {
-	v.shell, err = openShell(ctx, v.ssh(ctx, options, "bash", "-s", "/run")) // /run has space when the disk is full
-	if err == nil {
-		_, err = v.run("true") // the first step reports a failed connection
-	}
-	return err
 }
 
 func (v *survey) gather() error {

@@ -11,7 +11,7 @@ import (
 
 var errInterrupted = errors.New("interrupted")
 
-// Target selects hosts of a live game. Unlike a fleet, it does not inspect them, so it also works on a host that a deploy would reject.
+// Target selects hosts of a live game. It does not check them, so it also works on a host that a deploy would reject.
 type Target struct {
 	File string // the path of deploy.yaml
 	Host string // an SSH name, address, region or node ID; empty for all hosts
@@ -19,12 +19,12 @@ type Target struct {
 	Warn func(message string)
 }
 
-// visit connects to the selected hosts in the file's order, and passes those that respond to use until it returns true. use must close the
-// host's session.
-func (t Target) visit(ctx context.Context, use func(*host) (isDone bool)) error {
+// connect returns the selected hosts that respond, in the file's order, and warns of the others. It stops at a host for which isEnough,
+// if not nil, returns true. The caller must call hangUp, unless there is an error.
+func (t Target) connect(ctx context.Context, isEnough func(*host) bool) (found *fleet, hangUp func(), err error) {
 	f, err := readFile(t.File)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	lines := slices.DeleteFunc(slices.Clone(f.hosts), func(line hostLine) bool { return !line.isCalled(t.Host) })
 	byNodeID := t.Host != "" && len(lines) == 0 // which only the hosts know
@@ -32,68 +32,57 @@ func (t Target) visit(ctx context.Context, use func(*host) (isDone bool)) error 
 		lines = f.hosts
 	}
 
+	found = &fleet{file: f}
+	failure := errors.New("no host is reachable; check your network and your SSH key")
 	var others []string
-	found := false
-	for _, line := range lines { // one at a time, because ssh may prompt
-		h := &host{hostLine: line}
-		err := h.identify(ctx)
+	hangUp = dial(ctx, lines, func(h *host, err error) bool {
 		switch {
 		case ctx.Err() != nil:
-			h.disconnect()
-			return errInterrupted
+			found.hosts, failure = nil, errInterrupted
+		case err != nil && len(lines) == 1:
+			failure = h.wrap(err)
 		case err != nil:
-			h.disconnect()
-			if len(lines) == 1 {
-				return h.wrap(err)
-			}
 			t.Warn("skipping " + h.wrap(err).Error())
 		case byNodeID && !strings.EqualFold(h.nodeID, t.Host):
-			h.disconnect()
 			others = append(others, fmt.Sprintf("%s (%s)", h.nodeID, h))
+			failure = fmt.Errorf("no reachable host matches --host %.64q; choose from %s", t.Host, strings.Join(others, ", "))
 		default:
-			found = true
-			if use(h) || byNodeID {
-				return nil
-			}
+			found.hosts = append(found.hosts, h)
+			return isEnough != nil && isEnough(h) || byNodeID
 		}
+		return false
+	})
+	if len(found.hosts) == 0 {
+		hangUp()
+		return nil, nil, failure
 	}
-
-	switch {
-	case found:
-		return nil
-	case len(others) > 0:
-		return fmt.Errorf("no reachable host matches --host %.64q; choose from %s", t.Host, strings.Join(others, ", "))
-	}
-	return errors.New("no host is reachable; check your network and your SSH key")
+	return found, hangUp, nil
 }
 
-// choose returns the first host whose node is ready, or else one whose node is running. A host that the user has named needs no node,
-// because some commands repair a stopped one.
-func (t Target) choose(ctx context.Context) (*host, error) {
-	var ready, running, first *host
-	err := t.visit(ctx, func(h *host) bool {
-		defer h.disconnect()
+// choose is like connect, but returns the first host whose node is ready, or else one whose node is running. A host that the user has
+// named needs no node, because some commands repair a stopped one.
+func (t Target) choose(ctx context.Context) (chosen *host, hangUp func(), err error) {
+	var ready, running, named *host
+	_, hangUp, err = t.connect(ctx, func(h *host) bool {
 		state, err := h.run("node_readiness")
 		switch {
 		case err != nil:
 			t.Warn("skipping " + h.wrap(err).Error())
-			return false
 		case state == "ready":
 			ready = h
 		case state == "running":
 			running = cmp.Or(running, h)
+		case t.Host != "":
+			named = cmp.Or(named, h)
 		}
-		first = cmp.Or(first, h)
 		return ready != nil
 	})
-	if t.Host == "" {
-		first = nil
-	}
-	h := cmp.Or(ready, running, first)
-	if h == nil && err == nil {
+	chosen = cmp.Or(ready, running, named)
+	if chosen == nil && err == nil {
+		hangUp()
 		err = errors.New("no reachable host has a running node; see 'npm run logs -- --source node', or choose a host with --host")
 	}
-	return h, err
+	return chosen, hangUp, err
 }
 
 func (h hostLine) isCalled(name string) bool {
@@ -102,24 +91,4 @@ func (h hostLine) isCalled(name string) bool {
 		names = append(names, h.address.String())
 	}
 	return slices.ContainsFunc(names, func(own string) bool { return strings.EqualFold(own, name) })
-}
-
-// identify opens a read-only session, and learns the node's ID. If the node's settings are invalid, it uses the SSH name instead.
-func (h *host) identify(ctx context.Context) error {
-	if err := h.connect(ctx, readOnly, nil); err != nil {
-		return err
-	}
-	out, err := h.run("identify_node")
-	facts := parseFacts(out)
-	h.nodeID = h.name
-	if config, err := parseNodeConfig(facts["config"]); err == nil {
-		h.nodeID = cmp.Or(config.text("node-id"), strings.ToLower(strings.TrimSpace(facts["hostname"])), h.name)
-	}
-	return err
-}
-
-func (h *host) disconnect() {
-	if h.shell != nil {
-		h.close()
-	}
 }

@@ -12,11 +12,14 @@ import (
 )
 
 // fakeSSH runs its command locally. A host's name is the state of its node, or "down", and the node's ID is that name with "node-".
+// A host whose name begins with "asks" needs a prompt, which leaves a file.
 const fakeSSH = `#!/usr/bin/env bash
 export HOST=${*: -2:1}
 if [ "$HOST" = down ]; then echo "Connection timed out" >&2; exit 255; fi
+if [[ $HOST = asks* && $* = *BatchMode=yes* ]]; then echo "Permission denied (password)." >&2; exit 255; fi
+if [[ $HOST = asks* ]]; then touch "$0.$HOST"; fi
 if [[ ${!#} != *"'bash' '-s'"* ]]; then exec sh -c "${!#}"; fi
-export OVERRIDES='identify_node() { fact config echo "node-id: node-$HOST"; }; node_readiness() { echo "${HOST%[0-9]}"; }'
+export OVERRIDES='identify_node() { fact config echo "node-id: node-$HOST"; }; node_readiness() { echo "${HOST%[0-9]}"; }; '$MORE_OVERRIDES
 exec bash -s < <(sed -u -e 's|/run/game-deploy.lock|/dev/null|' -e '/^serve [A-Z0-9]* [0-9]*$/ { s/^/eval "$OVERRIDES"; /; q; }'; exec cat)
 `
 
@@ -53,14 +56,38 @@ func TestCommandGoesToAHostWithANode(t *testing.T) {
 	} {
 		target, warnings := fakeTarget(t, "", strings.Fields(c.hosts)...)
 		target.Host = c.flag
-		h, err := target.choose(t.Context())
+		h, hangUp, err := target.choose(t.Context())
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = h.name
+			hangUp()
 		}
 		if !strings.HasPrefix(got, c.want) || len(*warnings) != c.warnings {
 			t.Errorf("%s with --host %q: got %q and the warnings %q, want %q", c.hosts, c.flag, got, *warnings, c.want)
 		}
+	}
+}
+
+func TestOnlyAHostThatIsNeededPrompts(t *testing.T) {
+	target, warnings := fakeTarget(t, `echo "$HOST"`, "asks1", "ready", "asks2")
+	var out strings.Builder
+	_, err := Admin(t.Context(), target, []string{"status"}, Streams{Out: &out})
+	prompts, _ := filepath.Glob(filepath.Join(filepath.Dir(target.File), "ssh.*"))
+	if err != nil || out.String() != "ready\n" || len(*warnings) > 0 || len(prompts) != 1 || !strings.HasSuffix(prompts[0], "asks1") {
+		t.Errorf("got %q, %v, the warnings %q and the prompts %q", &out, err, *warnings, prompts)
+	}
+}
+
+func TestReleasesAreListedWhileAHostIsDownOrBehind(t *testing.T) {
+	target, warnings := fakeTarget(t, "", "down", "ready1", "ready2")
+	t.Setenv("MORE_OVERRIDES", `describe_host() { n=${HOST#ready}; fact key echo key; fact variables echo A=1; fact serial echo "$n"
+		fact page echo "releases/$n/page"; fact releases printf '%s digest published active\n' $(seq "$n"); }`)
+	kept, err := ListReleases(t.Context(), target)
+	if got := history(kept).String(); got != "\n  2 (live)\n  1" || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if got := *warnings; len(got) != 2 || !strings.HasPrefix(got[0], "skipping down") || !strings.HasPrefix(got[1], "ready1 has missed") {
+		t.Errorf("got the warnings %q", got)
 	}
 }
 
