@@ -98,9 +98,6 @@ func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {
 		if to = *c.To; to == "" { // as from an unset variable in a script
 			return usageErrorf("--to requires a release; list them with 'npm run releases'")
 		}
-	} else if os.Getenv("npm_config_to") != "" || os.Getenv("npm_config_token_description") != "" {
-		// Without "--", npm keeps --to, and recent versions expand it to --token-description. That would leave a plain rollback.
-		return usageErrorf("npm took --to as its own flag; run 'npm run rollback -- --to RELEASE'")
 	}
 	return c.run(ctx, w, deploy.Config{}, func(ctx context.Context, cfg deploy.Config) error { return deploy.Rollback(ctx, cfg, to) })
 }

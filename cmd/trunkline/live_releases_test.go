@@ -44,18 +44,19 @@ func TestReleasesArePrintedSafely(t *testing.T) {
 
 // A plain rollback in its place would delete the live release.
 func TestRollbackStopsIfItsTargetWasLost(t *testing.T) {
+	t.Parallel()
+	var environ []string
 	rejects := func(advice string, args ...string) {
 		t.Helper()
 		var out bytes.Buffer
 		args = append([]string{"rollback", "--file", t.TempDir() + "/deploy.yaml"}, args...)
-		if status := run(t.Context(), args, &cli{stdout: &out, stderr: &out}); status != exitUsage || !strings.Contains(out.String(), advice) {
+		if status := run(t.Context(), args, &cli{stdout: &out, stderr: &out, environ: environ}); status != exitUsage || !strings.Contains(out.String(), advice) {
 			t.Errorf("%q: got status %d and %s", args, status, &out)
 		}
 	}
 	rejects("--to requires a release", "--to", "")
 	for _, variable := range []string{"npm_config_to", "npm_config_token_description"} {
-		t.Setenv(variable, "abcdef0")
+		environ = []string{"npm_execpath=npm-cli.js", "npm_command=run", "npm_lifecycle_event=rollback", variable + "=abcdef0"}
 		rejects("npm run rollback -- --to")
-		t.Setenv(variable, "")
 	}
 }

@@ -32,6 +32,8 @@ type cli struct {
 	stdout, stderr io.Writer
 	// env holds the process's environment variables that begin with TRUNKLINE_.
 	env map[string]string
+	// environ holds all of them, as NAME=VALUE.
+	environ []string
 	// signals delivers the signals that stop a command: SIGINT, SIGTERM and SIGHUP. The serve command receives SIGHUP on
 	// hangups instead.
 	signals <-chan os.Signal
@@ -64,6 +66,7 @@ func main() {
 	signals, hangups := make(chan os.Signal, 2), make(chan os.Signal, 1)
 	os.Exit(run(context.Background(), os.Args[1:], &cli{
 		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, env: parseEnviron(os.Environ()), cacheDir: os.UserCacheDir, adminSocket: packageSocket,
+		environ: os.Environ(),
 		signals: signals, hangups: hangups, installSignalHandlers: func(command string) { installSignalHandlers(command, signals, hangups) },
 	}))
 }
@@ -107,6 +110,11 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	command := acceptSingleDashes(expandAliases(args))
 	if command[0] == "why" { // the parser would suggest "key"
 		return reportError(w, usageErrorf("unknown command 'why'; did you mean 'trunkline rooms why'?"))
+	}
+
+	err := checkNPMFlags(ctx, w, parser.Model.Node, command)
+	if err != nil {
+		return reportError(w, err)
 	}
 
 	kctx, err := parser.Parse(command)

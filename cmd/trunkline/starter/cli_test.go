@@ -91,6 +91,14 @@ func TestInvalidPinIsRejected(t *testing.T) {
 	}
 }
 
+func TestScriptsStopIfNPMKeptTheirFlags(t *testing.T) {
+	testenv.NeedTools(t, "npm")
+	p := newPinnedProject(t, pin{Version: "1.0.0", Repository: "unused"})
+	p.fails("npm run upgrade --to v1.0.0", "npm run upgrade -- --to ")
+	p.fails("npm run upgrade --from=../fork", "npm run upgrade -- --from SOURCE")
+	p.fails("npm_config_from=../fork "+setup, "npm run setup -- --from SOURCE")
+}
+
 func TestUpgradeScriptRunsTheChosenVersion(t *testing.T) {
 	r := newRepository(t)
 	p := newPinnedProject(t, pin{Version: "1.0.0", Repository: r.dir})

@@ -11,8 +11,20 @@ const USAGE = `usage:
   npm run upgrade -- [--from SOURCE] [--to TAG|BRANCH|COMMIT] [--force]
 SOURCE is a git URL or a local clone of Trunkline. The default is the repository in trunkline.json.`;
 
+/**
+ * Fails if npm has kept a flag that did not follow "--". The binary checks its own flags, but only after it is built from these.
+ * @param {string} script @param {string[]} settings npm's names for the flags
+ */
+function checkNpmFlags(script, settings) {
+  const lost = settings.find((name) => process.env[`npm_config_${name}`] !== undefined);
+  if (!lost) return;
+  const flag = lost === "from" ? "--from SOURCE" : "--to TAG|BRANCH|COMMIT";
+  throw new Error(`npm kept a flag for itself; put -- before the arguments, as in 'npm run ${script} -- ${flag}'`);
+}
+
 /** @param {string[]} args */
 function setup(args) {
+  checkNpmFlags("setup", ["from"]);
   const { from } = parseArgs({ args, options: { from: { type: "string" } } }).values;
   const pinned = findProject(), { project, pin } = pinned;
 
@@ -26,6 +38,7 @@ function setup(args) {
 
 /** The new binary does the upgrade, because only it knows what its version needs. @param {string[]} args */
 function upgrade(args) {
+  checkNpmFlags("upgrade", ["from", "to", "token_description"]); // npm 11 expands --to
   const options = /** @type {const} */ ({ from: { type: "string" }, to: { type: "string" }, force: { type: "boolean" } });
   const { from, to, force } = parseArgs({ args, options }).values;
   const pinned = findProject();
