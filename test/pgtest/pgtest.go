@@ -75,6 +75,9 @@ func (s *Server) create(ctx context.Context) (err error) {
 // from the write-ahead log.
 func (s *Server) Crash() { s.postgres.stop(syscall.SIGQUIT) }
 
+// FirstError returns the first error that the server logged between its last start and Crash, which must be called first.
+func (s *Server) FirstError() string { return s.postgres.firstError }
+
 // Restart crashes the server if it runs, and starts it at the same address. The settings have the form "name=value", and last until
 // the next Restart.
 func (s *Server) Restart(ctx context.Context, settings ...string) error {

@@ -14,6 +14,8 @@ import (
 type program struct {
 	cmd    *exec.Cmd
 	exited chan struct{}
+	// firstError is from its log, and may be read once it has exited.
+	firstError string
 }
 
 // start runs a command, and waits for a line of its log that contains readyText.
@@ -21,7 +23,11 @@ func start(ctx context.Context, cmd *exec.Cmd, readyText string) (*program, erro
 	var log strings.Builder // what the program has written until it was ready
 	ready := make(chan struct{})
 	isReady := false
+	p := &program{cmd: cmd, exited: make(chan struct{})}
 	cmd.Stderr = subprocess.LineWriter(func(line string) {
+		if p.firstError == "" && strings.Contains(line, "ERROR:") {
+			p.firstError = line
+		}
 		if isReady {
 			return
 		}
@@ -34,7 +40,6 @@ func start(ctx context.Context, cmd *exec.Cmd, readyText string) (*program, erro
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	p := &program{cmd, make(chan struct{})}
 	go func() {
 		_ = cmd.Wait()
 		close(p.exited)

@@ -74,3 +74,32 @@ func TestStoreCommandsReadPostgres(t *testing.T) {
 	server.Crash()
 	expect(`connection refused.*check that PostgreSQL runs.*status 1`, server.URL, "list")
 }
+
+// 'trunkline live status' checks the database with this function of the deploy's scripts.
+func TestStatusProbeCausesNoErrorInPostgres(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	_, err := store.Check(t.Context(), store.Postgres{DB: openDB(t, server.URL), Prefix: "game"})
+	harness.Check(t, err)
+	harness.Check(t, server.Restart(t.Context())) // starts a new log
+	const scripts = "../../cmd/trunkline/deploy/scripts"
+	probe := func() string {
+		const script = `. ./backup.sh; . ./status.sh; ln -s "$0" "$1/trunkline"; PATH=$1:$PATH; query_store "$2"`
+		cmd := exec.CommandContext(t.Context(), "bash", "-c", script, harness.Binary(t), t.TempDir(), server.URL)
+		cmd.Dir = scripts
+		out, err := cmd.CombinedOutput()
+		harness.Check(t, err)
+		return string(out)
+	}
+
+	if got := probe(); got != "ok\n" {
+		t.Errorf("got %q", got)
+	}
+	server.Crash()
+	if logged := server.FirstError(); logged != "" {
+		t.Errorf("PostgreSQL logged %s", logged)
+	}
+	if got := probe(); !strings.Contains(got, "connection refused") {
+		t.Errorf("without the database, got %q", got)
+	}
+}
