@@ -17,7 +17,8 @@ type liveAdminCommand struct {
 
 func (*liveAdminCommand) Help() string {
 	return `Run it as 'npm run admin -- rooms why ROOM', and list the commands with 'npm run admin -- help'. The command runs
-as root on the first host whose node is ready, so its paths refer to that host. Your app is named game.`
+as root on the first host whose node is ready, so its paths refer to that host. Your app is named game,
+and the store commands use its store unless you pass --store.`
 }
 
 func (c *liveAdminCommand) Run(ctx context.Context, w *cli) error {

@@ -88,6 +88,7 @@ func checkLiveAdmin(g *deployedGame) {
 
 	admin("", 0, `^"a \$b"\n`, "rooms", "call", "match:one", "echo", `"a $b"`)
 	admin("", 0, "match:one", "rooms", "why", "match:one")
+	admin("", 0, "match:one", "store", "list")
 	admin("", 1, "pass --yes", "rooms", "delete", "match:two")
 	admin("delete\n", 0, "is deleted", "rooms", "delete", "match:two")
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -31,11 +33,15 @@ func Admin(ctx context.Context, t Target, args []string, streams Streams) (statu
 		return 0, err
 	}
 	defer hangUp()
+	command, err := h.adminCommand(args)
+	if err != nil {
+		return 0, h.wrap(err)
+	}
 	options := []string{"-e", "none", "-o", "LogLevel=ERROR"} // no escape character, and no banner in the command's output
 	if streams.IsTerminal {
 		options = append(options, "-t")
 	}
-	cmd := h.ssh(ctx, options, append([]string{"trunkline"}, args...)...)
+	cmd := h.ssh(ctx, options, command...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = streams.In, streams.Out, streams.Err
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that ssh restores the terminal
 	cmd.WaitDelay = time.Second
@@ -53,6 +59,37 @@ func Admin(ctx context.Context, t Target, args []string, streams Streams) (statu
 		err = errors.New("the command was interrupted, or its SSH connection failed")
 	}
 	return 0, h.wrap(fmt.Errorf("%w; check its effect before you repeat it", err))
+}
+
+// adminCommand adds the game's store to a store command that has no --store. The password stays off the command line, in a file that lasts
+// as long as the host's session.
+func (h *host) adminCommand(args []string) ([]string, error) {
+	has := func(flag string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg+"=", flag+"=") })
+	}
+	if len(args) < 2 || args[0] != "store" || has("--store") || has("--help") || has("-h") {
+		return append([]string{"trunkline"}, args...), nil
+	}
+
+	env, err := h.run("read_variables")
+	if err != nil {
+		return nil, err
+	}
+	store, databaseURL := storeLocation{host: h}, envFile(env).get("DATABASE_URL")
+	if databaseURL != "" {
+		store.url, err = parseDatabaseURL(databaseURL)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("/etc/game.env: %w", err)
+	}
+
+	address, prefix, passwords := store.forCopy()
+	passwordFile, err := h.run("write_passwords", passwords)
+	flags := []string{"--store", address}
+	if !has("--prefix") {
+		flags = append(flags, "--prefix", prefix)
+	}
+	return slices.Concat([]string{"env", "PGPASSFILE=" + passwordFile, "trunkline"}, args[:2], flags, args[2:]), err
 }
 
 // wasInterrupted reports whether Ctrl-C is the reason why ssh has exited. ssh gets that signal too, and may react first.

@@ -102,6 +102,26 @@ func TestAdminPassesArgumentsStreamsAndStatus(t *testing.T) {
 	}
 }
 
+func TestStoreCommandsUseTheGamesStore(t *testing.T) {
+	const database = "DATABASE_URL=postgres://game:hunter2@db:7432/game"
+	for _, c := range []struct{ env, args, want string }{
+		{database, "store show a --raw", "store show --store postgres://game@db:7432/game --prefix game a --raw\ndb:7432:*:game:hunter2\n"},
+		{database, "store list --prefix=old", "store list --store postgres://game@db:7432/game --prefix=old\ndb:7432:*:game:hunter2\n"},
+		{database, "store list --store /backup", "store list --store /backup\n"},
+		{database, "store --help", "store --help\n"},
+		{database, "rooms why store", "rooms why store\n"},
+		{"DATABASE_URL=", "store list", "store list --store /var/lib/game --prefix \n"},
+	} {
+		target, _ := fakeTarget(t, `echo "$*"; cat "${PGPASSFILE:-/dev/null}"`, "ready")
+		t.Setenv("PGPASSFILE", "")
+		t.Setenv("MORE_OVERRIDES", "read_variables() { echo "+c.env+"; }")
+		var out strings.Builder
+		if status, err := Admin(t.Context(), target, strings.Fields(c.args), Streams{Out: &out}); out.String() != c.want || status != 0 || err != nil {
+			t.Errorf("%s: got %q, status %d, %v", c.args, &out, status, err)
+		}
+	}
+}
+
 func TestAdminIsNotRepeatedAfterALostConnection(t *testing.T) {
 	target, _ := fakeTarget(t, `echo "$HOST"; exit 255`, "ready1", "ready2")
 	var out strings.Builder

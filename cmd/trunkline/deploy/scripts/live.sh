@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154
 # Serves the commands for a live game. Nothing here changes the host, or needs its node or free disk space.
 
 identify_node() {
@@ -12,6 +12,14 @@ node_readiness() {
   elif systemctl is-active --quiet trunkline; then
     echo running
   fi
+}
+
+read_variables() { cat /etc/game.env 2>/dev/null || fail "the game is not deployed here; run 'npm run deploy', or pass --store"; }
+
+# write_passwords TEXT writes a password file for PostgreSQL into the session's directory, and prints its path.
+write_passwords() {
+  write_file "$work/pgpass" 600 "$1"
+  echo "$work/pgpass"
 }
 
 # read_journal ARGUMENT... Without --all, a message of more than 4096 bytes would be null.
