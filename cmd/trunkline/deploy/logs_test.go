@@ -149,6 +149,19 @@ func TestLogsGoOnWithoutALostHost(t *testing.T) {
 	})
 }
 
+func TestFollowingFailsOnceEveryConnectionHasDropped(t *testing.T) {
+	target, warnings := fakeTarget(t, "", "ready1", "ready2")
+	t.Setenv("MORE_OVERRIDES", `journalctl() { [[ $* == *--reverse* ]] || kill $$; }`) // the first poll ends the session
+	err := WithLogs(t.Context(), target, LogQuery{Sources: []string{"node"}, Limit: 1}, func(logs *Logs) error {
+		_, _, err := logs.Past(t.Context())
+		testenv.Check(t, err)
+		return logs.Follow(t.Context(), func([]LogEntry) error { return nil })
+	})
+	if !strings.Contains(fmt.Sprint(err), "no host is left") || strings.Count(strings.Join(*warnings, ""), "the SSH connection failed") != 2 {
+		t.Errorf("got %v and the warnings %q", err, *warnings)
+	}
+}
+
 func TestRoomIsFoundByNameOrID(t *testing.T) {
 	for _, name := range []string{"match:1", `a (big) "room"`} {
 		id, err := wire.RoomOf(wire.AppIDOf("dev-secret"), name)
