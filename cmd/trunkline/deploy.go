@@ -9,9 +9,14 @@ import (
 	"github.com/trunkline-edge/trunkline/server"
 )
 
-type deployFileFlags struct {
+// gameFlag selects a deployed game.
+type gameFlag struct {
 	File string `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
-	Drop bool   `help:"Whether to go on even if the file lacks a host that serves the game, or its DNS zone."`
+}
+
+type deployFileFlags struct {
+	gameFlag
+	Drop bool `help:"Whether to go on even if the file lacks a host that serves the game, or its DNS zone."`
 }
 
 func (f deployFileFlags) runOnHosts(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {

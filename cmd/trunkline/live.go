@@ -17,7 +17,7 @@ type liveCommand struct {
 
 // targetFlags select a deployed game's hosts.
 type targetFlags struct {
-	File string `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+	gameFlag
 	Host string `help:"SSH name, address, region or node name of the host to use." placeholder:"NAME"`
 }
 

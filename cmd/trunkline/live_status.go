@@ -15,7 +15,7 @@ import (
 )
 
 type liveStatusCommand struct {
-	File string `help:"File with the game's domain and hosts, in the project's directory." placeholder:"FILE" default:"deploy.yaml"`
+	gameFlag
 	outputFlags
 }
 

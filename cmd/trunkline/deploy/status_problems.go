@@ -86,7 +86,9 @@ func (h HostStatus) command(text string) string {
 	return h.ssh() + " " + text
 }
 
-func (h HostStatus) journal(unit string) string { return h.command("journalctl -n 50 -u " + unit) }
+func (h HostStatus) logs(source string) string {
+	return fmt.Sprintf("npm run logs -- --host %s --source %s", h.Name, source)
+}
 
 func (d *diagnosis) checkUnreachable(h HostStatus) {
 	fix := fmt.Sprintf("Check it at your provider, and try '%s'. If it is lost, ", h.ssh())
@@ -147,8 +149,7 @@ func (d *diagnosis) databaseFix() string {
 	case d.Database.Copies > 1:
 		return fmt.Sprintf("A failover takes up to 45 s. After that, run '%s', and see %s#if-two-hosts-are-lost", server.command(patronictl+" list"), databaseManual)
 	}
-	// Patroni may run a single copy too.
-	return fmt.Sprintf("Read its log in /var/log/postgresql on %s, or under Patroni with '%s'. 'npm run deploy' starts it again.", server.Name, server.journal("game-patroni"))
+	return fmt.Sprintf("Read its log with '%s'. 'npm run deploy' starts it again.", server.logs("database"))
 }
 
 // checkCopies finds what would keep a replicated database from failing over.
@@ -158,14 +159,14 @@ func (d *diagnosis) checkCopies() {
 	for _, h := range d.reached {
 		if h.EtcdFails {
 			d.add("etcd-failing", h.Name, "Its etcd member is down or has no quorum. A failover needs two of the three.",
-				"Read its log: "+h.journal("game-etcd"))
+				"Read its log: "+h.logs("database"))
 		}
 		switch {
 		case isReplicated && h.Copy == CopyDown:
-			d.add("copy-down", h.Name, "Its copy of the database does not respond.", "Read its log: "+h.journal("game-patroni"))
+			d.add("copy-down", h.Name, "Its copy of the database does not respond.", "Read its log: "+h.logs("database"))
 		case h.Copy == CopyNotReplicating && hasPrimary:
 			d.add("copy-not-replicating", h.Name, "Its copy of the database is not replicating.",
-				fmt.Sprintf("Read its log with '%s'. To copy the database again, run '%s'.", h.journal("game-patroni"), h.command(patronictl+" reinit game --force "+h.nodeID())))
+				fmt.Sprintf("Read its log with '%s'. To copy the database again, run '%s'.", h.logs("database"), h.command(patronictl+" reinit game --force "+h.nodeID())))
 		}
 	}
 
@@ -214,12 +215,12 @@ func (d *diagnosis) checkNode(h HostStatus) {
 	case n == nil:
 	case n.State == NodeDown:
 		d.add("node-down", h.Name, fmt.Sprintf("Node %s is not running, or does not respond.", n.ID),
-			fmt.Sprintf("Read its log with '%s', and run '%s'.", h.journal("trunkline"), h.command("systemctl restart trunkline")))
+			fmt.Sprintf("Read its log with '%s', and run '%s'.", h.logs("node"), h.command("systemctl restart trunkline")))
 	case n.ClockAheadMillis != 0:
 		d.add("clock-wrong", h.Name, fmt.Sprintf("Its clock is %v off the other nodes'.", (time.Duration(n.ClockAheadMillis)*time.Millisecond).Abs().Round(time.Second)),
 			"Synchronize it: "+h.command("timedatectl set-ntp true"))
 	case n.State == NodeNotReady:
-		d.add("node-not-ready", h.Name, fmt.Sprintf("Node %s accepts no players: %s", n.ID, n.Reason), "Find out why: "+h.command("trunkline status"))
+		d.add("node-not-ready", h.Name, fmt.Sprintf("Node %s accepts no players: %s", n.ID, n.Reason), fmt.Sprintf("Find out why: npm run admin -- --host %s status", h.Name))
 	}
 }
 
@@ -275,7 +276,7 @@ func (d *diagnosis) checkBackups(h HostStatus) {
 	case b.Unsupported:
 		d.add("backup-unsupported", h.Name, "Its Trunkline is too old to make consistent backups.", "Run 'npm run deploy -- --upgrade'.")
 	case b.Failed:
-		d.add("backup-failed", h.Name, "The last backup failed. The host retries hourly.", "Read its log: "+h.journal("game-backup -u game-backup-retry"))
+		d.add("backup-failed", h.Name, "The last backup failed. The host retries hourly.", "Read its log: "+h.logs("backup"))
 	case time.Duration(b.AgeSeconds)*time.Second > staleAfter:
 		d.add("backup-stale", h.Name, fmt.Sprintf("There has been no backup for %d hours.", b.AgeSeconds/3600),
 			"Find out why: "+h.command("systemctl status game-backup game-backup.timer"))

@@ -81,7 +81,7 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"large disk", single, func(s *Status) { s.Hosts[0].Disks[0] = Disk{"/", 1000 << 30, 50 << 30, 0, 0} }, "", ""},
 		{"few inodes", single, func(s *Status) { s.Hosts[0].Disks[0].FreeInodes = 10 }, "disk-low@a", "--inodes"},
 
-		{"own database down", single, func(s *Status) { failQueries(s); s.Hosts[0].Copy = CopyDown }, "database-down", "/var/log/postgresql on a"},
+		{"own database down", single, func(s *Status) { failQueries(s); s.Hosts[0].Copy = CopyDown }, "database-down", "logs -- --host a --source database"},
 		{"user's database down", external, failQueries, "database-down", "deploy.env"},
 		{"one host without database", three, func(s *Status) { s.Hosts[1].DatabaseError = "timeout" }, "database-unreachable@b", "firewall"},
 		{
@@ -90,13 +90,13 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		},
 		{"standby stuck", replicated, func(s *Status) { s.Hosts[1].Copy = CopyNotReplicating }, "copy-not-replicating@b no-standby", "reinit game --force b-1"},
 		{"standby catching up", replicated, func(s *Status) { s.Hosts[1].Copy = CopyStandby }, "no-standby", "patronictl"},
-		{"etcd down", replicated, func(s *Status) { s.Hosts[2].EtcdFails = true }, "etcd-failing@c", "-u game-etcd"},
+		{"etcd down", replicated, func(s *Status) { s.Hosts[2].EtcdFails = true }, "etcd-failing@c", "logs -- --host c --source database"},
 
 		{"node down", single, func(s *Status) {
 			s.Hosts[0].Node.State, s.Cluster, s.Backends = NodeDown, nil, nil
 			s.Hosts[0].login = hostLine{user: "admin", name: "a", port: "2222"}
 		}, "node-down@a", "ssh -p 2222 admin@a sudo systemctl restart trunkline"},
-		{"node not ready", three, func(s *Status) { s.Hosts[1].Node.State = NodeNotReady }, "node-not-ready@b", "trunkline status"},
+		{"node not ready", three, func(s *Status) { s.Hosts[1].Node.State = NodeNotReady }, "node-not-ready@b", "admin -- --host b status"},
 		{"wrong clock", three, func(s *Status) { s.Hosts[1].Node.ClockAheadMillis = -20000 }, "clock-wrong@b", "timedatectl"},
 		{"partition", three, func(s *Status) { s.Cluster.Unreachable = []admin.NodePair{{From: "a-1", To: "c-1"}} }, "nodes-partitioned", "firewall"},
 		{"unlisted node up", single, func(s *Status) { s.OtherNodes = []NodeStatus{{ID: "x-1", State: NodeUp}} }, "", ""},
@@ -118,7 +118,7 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"one host drained", three, func(s *Status) { s.Backends[1].State = BackendDraining }, "", ""},
 		{"all hosts drained", single, func(s *Status) { s.Backends[0].State = BackendDraining }, "no-backend", ""},
 
-		{"backup failed", single, func(s *Status) { s.Hosts[0].Backups.Failed = true }, "backup-failed@a", "-u game-backup"},
+		{"backup failed", single, func(s *Status) { s.Hosts[0].Backups.Failed = true }, "backup-failed@a", "logs -- --host a --source backup"},
 		{"backup a day old", single, func(s *Status) { s.Hosts[0].Backups.AgeSeconds = 26 * 3600 }, "", ""},
 		{"backup stale", single, func(s *Status) { s.Hosts[0].Backups.AgeSeconds = 37 * 3600 }, "backup-stale@a", "game-backup.timer"},
 		{"backup unsupported", single, func(s *Status) { s.Hosts[0].Backups.Unsupported = true }, "backup-unsupported@a", "--upgrade"},

@@ -5,6 +5,7 @@
 #   DEPLOY_ENV           the contents of deploy.env, if you have one
 #
 # Anyone who can push to the repository can use these secrets, and the key has root access to the hosts.
+# The workflow builds Trunkline from `repository` in trunkline.json, so it must be able to clone that.
 name: Test and deploy
 on: [push, workflow_dispatch]
 permissions: {contents: read}
