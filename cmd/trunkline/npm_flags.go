@@ -113,10 +113,11 @@ func (env npmRun) find(flags []*kong.Flag, args []string, isForHost bool) (lost 
 		name, isNegative := strings.CutPrefix(flag.Name, "no-")
 		settings := append([]string{name, npmExpansions[name], string(flag.Short), npmExpansions[string(flag.Short)]}, flag.Aliases...)
 		for _, setting := range settings {
-			value, isSet := env[npmVariable(setting)] // empty for false
+			value, isSet := env[npmVariable(setting)]
+			isOff := value == "" || setting == "browser" && value == "true" // as when npm has taken the flag after --no-browser as its value
 			isPassed := slices.Contains(args, "--"+flag.Name+"="+value) ||
 				slices.Contains(args, "--"+flag.Name) && (flag.IsBool() || slices.Contains(args, value))
-			isOpposite := flag.IsBool() && flag.Tag.Negatable == "" && isNegative != (value == "")
+			isOpposite := flag.IsBool() && flag.Tag.Negatable == "" && isNegative != isOff
 			if isSet && !isPassed && !isOpposite && setting != "prefix" { // which npm sets, and which says where the project is
 				lost = append(lost, lostFlag{flag, setting, value, isForHost})
 				break
@@ -161,6 +162,8 @@ func restoreArguments(args []string, lost []lostFlag) string {
 	for _, f := range lost {
 		text := f.spelling()
 		switch {
+		case f.setting == "browser" && f.value != "":
+			text += " ..."
 		case f.IsBool():
 		case f.value != "true" && plainWord.MatchString(f.value):
 			text += "=" + f.value

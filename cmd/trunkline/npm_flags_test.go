@@ -55,6 +55,7 @@ func TestCommandStopsIfNPMKeptItsFlag(t *testing.T) {
 		"npm run logs -f":                                     "npm run logs -- --follow",
 		"npm run logs --no-follow":                            "npm run logs -- --no-follow",
 		"npm run console --no-browser":                        "npm run console -- --no-browser",
+		"npm run console --no-browser --file=staging.yaml":    "npm run console -- --no-browser ...",
 		"npm run admin users ban x --app y":                   "npm run admin -- ... --app APP",
 		"npm run admin users ban x --for=7d --host=fra":       "npm run admin -- --host=fra users ban x --for=7d",
 		"npm run admin --host fra rooms":                      "npm run admin -- --host NAME ...",
@@ -106,12 +107,12 @@ func TestEveryFlagThatNPMKeepsIsRecognized(t *testing.T) {
 	parser, _ := newParser(new(commands), &newTestCLI("").cli)
 	line, flags := "npm run admin", map[string]*kong.Flag{}
 	for _, command := range parser.Model.Leaves(false) {
-		if slices.Contains([]string{"serve", "dev", "demo", "agent", "config check"}, command.Path()) { // not for a live game
+		if slices.Contains([]string{"serve", "dev", "demo", "drill", "agent", "config check"}, command.Path()) { // not for a live game
 			continue
 		}
 		for _, flag := range command.Flags {
-			// With --prefix or --csv, npm does not run the script. --no-follow would undo --follow, and npm never exports --key.
-			if flags[flag.Name] == nil && !slices.Contains([]string{"prefix", "csv", "no-follow", "key"}, flag.Name) {
+			// With --prefix or --csv, npm does not run the script. The negative flags would hide others, and npm never exports --key.
+			if flags[flag.Name] == nil && !slices.Contains([]string{"prefix", "csv", "no-follow", "no-browser", "key"}, flag.Name) {
 				flags[flag.Name], line = flag, line+" --"+flag.Name
 				if !flag.IsBool() {
 					line += "=1"
