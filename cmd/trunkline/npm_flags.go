@@ -62,9 +62,14 @@ func checkNPMFlags(ctx context.Context, w *cli, program *kong.Node, args []strin
 
 	command, rest := findCommand(program, args)
 	var lost []lostFlag
+	acting := command
 	if command.Path() == "live admin" {
-		remote, _ := findCommand(program, rest)
-		lost = env.find(remote.Flags, rest, true)
+		acting, _ = findCommand(program, rest)
+		lost = env.find(acting.Flags, rest, true)
+	}
+	hasDryRun := slices.ContainsFunc(acting.Flags, func(f *kong.Flag) bool { return f.Name == "dry-run" })
+	if env[npmVariable("dry-run")] == "true" && !hasDryRun {
+		return usageErrorf("'%s' has no --dry-run, so nothing was done", acting.Path())
 	}
 	for _, f := range env.find(command.Flags, rest, false) {
 		if !slices.ContainsFunc(lost, func(other lostFlag) bool { return other.Name == f.Name }) {

@@ -127,3 +127,17 @@ func TestEveryFlagThatNPMKeepsIsRecognized(t *testing.T) {
 		}
 	}
 }
+
+// These commands have no --dry-run, and reject it after "--". Without "--", they would change the live game.
+func TestCommandStopsIfNPMKeptDryRun(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"npm run deploy --dry-run", "npm run rollback --dry-run"} {
+		term := newTestCLI("")
+		var args []string
+		args, term.environ = runNPM(t, "", line)
+		parser, _ := newParser(new(commands), &term.cli)
+		if checkNPMFlags(t.Context(), &term.cli, parser.Model.Node, args) == nil {
+			t.Errorf("%s runs the command", line)
+		}
+	}
+}
