@@ -126,3 +126,18 @@ func TestUpgradeScriptRunsTheChosenVersion(t *testing.T) {
 		t.Error("a failed build changed the project")
 	}
 }
+
+// 'trunkline new' pins the clone's commit, which is usually later than the tag of its version.
+func TestUpgradeScriptDoesNotGoBackWithinAVersion(t *testing.T) {
+	r := newRepository(t)
+	release := r.commit("1.0.0")
+	r.run("git tag v1.0.0")
+	r.write("README.md", "a fix after the release")
+	p := newPinnedProject(t, pin{Version: "1.0.0", Commit: r.commit("1.0.0"), Repository: r.dir})
+
+	p.fails("node vendor/cli/main.js upgrade", "is newer than v1.0.0")
+	out := p.run("node vendor/cli/main.js upgrade --to v1.0.0")
+	if !strings.Contains(out, "Building commit "+release[:12]) {
+		t.Errorf("--to did not go back:\n%s", out)
+	}
+}

@@ -32,7 +32,7 @@ export function build({ project, pin }, { from, ref }, install) {
 
   try {
     const source = join(work, "source"), binary = join(work, BINARY);
-    compile(source, checkOut(repository, ref, source), binary);
+    compile(source, checkOut(repository, ref, pin.commit, source), binary);
     install(binary);
     writeFileSync(join(project, ".trunkline", "clone"), repository); // a deploy builds the Debian package from there
   } finally {
@@ -45,8 +45,11 @@ function locate(repository, base) {
   return existsSync(resolve(base, repository)) ? resolve(base, repository) : repository;
 }
 
-/** Returns the commit's hash. @param {string} repository @param {string | undefined} ref @param {string} directory */
-function checkOut(repository, ref, directory) {
+/**
+ * Returns the commit's hash. Without a ref, it does not go back from the current commit, which may be later than its version's tag.
+ * @param {string} repository @param {string | undefined} ref @param {string | undefined} current @param {string} directory
+ */
+function checkOut(repository, ref, current, directory) {
   const advice = `name another repository or a local clone with 'npm run ${process.env.npm_lifecycle_event ?? "setup"} -- --from SOURCE'`;
   console.log("Fetching Trunkline");
   if (run("git", ["clone", "--quiet", "--no-checkout", "--origin=origin", "--", repository, directory]) === undefined) {
@@ -60,6 +63,10 @@ function checkOut(repository, ref, directory) {
   const wanted = ref ?? git("tag", "--sort=-version:refname")?.split("\n").find((tag) => /^v\d+\.\d+\.\d+$/.test(tag)) ?? "HEAD";
   const commit = findCommit(wanted) ?? findCommit(`origin/${wanted}`);
   if (!commit) throw new Error(`${repository} does not have ${wanted}; ${advice}`);
+  const pinned = ref ? undefined : current && findCommit(current);
+  if (pinned && pinned !== commit && git("merge-base", "--is-ancestor", commit, pinned) !== undefined) {
+    throw new Error(`the project's Trunkline is newer than ${wanted}; choose a version with 'npm run upgrade -- --to TAG|BRANCH|COMMIT'`);
+  }
   if (git("checkout", "--quiet", "--detach", commit) === undefined) throw new Error(`cannot check out ${commit}`);
   return commit;
 }
