@@ -34,6 +34,9 @@ func managerOf(project string) packageManager {
 }
 
 func (m packageManager) install(ctx context.Context, project string, output io.Writer, flags ...string) error {
+	if m.name == "yarn" && exists(filepath.Join(project, "node_modules", ".yarn-integrity")) { // Yarn 1 would keep its copies of vendor
+		flags = append(flags, "--force")
+	}
 	cmd := exec.CommandContext(ctx, m.name, append([]string{"install"}, flags...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = project, output, output, time.Second
 	if err := cmd.Run(); err != nil {

@@ -154,3 +154,20 @@ func TestManifestKeepsItsFormatting(t *testing.T) {
 		}
 	}
 }
+
+// Yarn 1 rejects a package without a version, so every upgrade of a project with a yarn.lock would fail.
+func TestVendoredPackagesHaveAVersion(t *testing.T) {
+	p := newProject(t, Vendored)
+	for name := range vendoredPackages() {
+		if !strings.Contains(p.read(filepath.Join(vendorDir, name, manifestFile)), `"version":`) {
+			t.Errorf("vendor/%s has no version", name)
+		}
+	}
+}
+
+// npm would otherwise write the directory's name into the lockfile, so a teammate's clone would deploy as dirty.
+func TestProjectHasAName(t *testing.T) {
+	if !strings.Contains(newProject(t, Vendored).read(manifestFile), `"name": "game"`) {
+		t.Error("package.json has no name")
+	}
+}
