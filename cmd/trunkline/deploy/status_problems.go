@@ -108,10 +108,10 @@ func (d *diagnosis) checkDisks(h HostStatus) {
 		switch {
 		case disk.Free*100 < disk.Size*lowDiskPercent && disk.Free < lowDiskBytes:
 			d.add("disk-low", h.Name, fmt.Sprintf("The disk %s has only %d MiB free. Rooms cannot save once the database's disk is full.", disk.Mount, disk.Free>>20),
-				"Enlarge it, or find what to delete: "+h.command("du -xh -t 100M /var /opt"))
+				"Enlarge it, or find what to delete: "+h.command("du -xh -t 100M "+disk.Mount))
 		case disk.FreeInodes*100 < disk.Inodes*lowInodesPercent:
 			d.add("disk-low", h.Name, fmt.Sprintf("The disk %s has only %d free inodes, and each new file needs one.", disk.Mount, disk.FreeInodes),
-				"Find what to delete: "+h.command("du -x --inodes -t 10000 /var /opt /tmp"))
+				"Find what to delete: "+h.command("du -x --inodes -t 10000 "+disk.Mount))
 		}
 	}
 }

@@ -78,6 +78,7 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		},
 
 		{"low disk", single, func(s *Status) { s.Hosts[0].Disks[0].Free = 1 << 30 }, "disk-low@a", "ssh root@a du"},
+		{"low volume", single, func(s *Status) { s.Hosts[0].Disks[0] = Disk{"/var/lib/postgresql", 20 << 30, 0, 0, 0} }, "disk-low@a", "100M /var/lib/postgresql"},
 		{"large disk", single, func(s *Status) { s.Hosts[0].Disks[0] = Disk{"/", 1000 << 30, 50 << 30, 0, 0} }, "", ""},
 		{"few inodes", single, func(s *Status) { s.Hosts[0].Disks[0].FreeInodes = 10 }, "disk-low@a", "--inodes"},
 
