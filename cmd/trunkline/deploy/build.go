@@ -21,6 +21,7 @@ import (
 type build struct {
 	archive []byte // the directories server and web, and the origin, as a .tgz
 	digest  string // equal for equal files in those directories
+	origin  Origin // zero for a copy of a release
 }
 
 // buildGame runs the project's build script. With a zone, the web client connects there instead of to its own origin.
@@ -51,7 +52,7 @@ func pack(dist string, origin Origin) (build, error) {
 	if err := errors.Join(addOrigin(compressed, origin), addTree(w, dist, "server"), addTree(w, dist, "web"), w.Close(), compressed.Close()); err != nil {
 		return build{}, fmt.Errorf("pack the build: %w", err)
 	}
-	return build{archive.Bytes(), fmt.Sprintf("%x", digest.Sum(nil))}, nil
+	return build{archive.Bytes(), fmt.Sprintf("%x", digest.Sum(nil)), origin}, nil
 }
 
 // addOrigin begins an archive. It has its own tar writer, which bypasses the digest, and leaves the archive open for another.

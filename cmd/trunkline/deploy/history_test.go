@@ -162,6 +162,17 @@ func TestOriginReachesNewHostsAndBackupsButNotPlayers(t *testing.T) {
 	archive, err := os.ReadFile(filepath.Join(backup, "release.tgz"))
 	testenv.Check(t, err)
 	r := releasesOn(t, blank)
-	testenv.Check(t, r.release(build{archive, "digest"}, map[*host]envFile{blank.host: blank.env}))
+	testenv.Check(t, r.release(build{archive: archive, digest: "digest"}, map[*host]envFile{blank.host: blank.env}))
 	requireCommits(t, "C", blank)
+}
+
+// People deploy a change, commit it, and deploy again. The second deploy has the same build.
+func TestCommitOfAnUnchangedDeployCanBeRolledBackTo(t *testing.T) {
+	fra := newReleaseHost(t, "fra")
+	for _, origin := range []Origin{{Commit: strings.Repeat("a", 40), Dirty: true}, {Commit: strings.Repeat("b", 40)}} {
+		r := releasesOn(t, fra)
+		testenv.Check(t, r.release(buildOf(t, "b", origin), map[*host]envFile{fra.host: fra.env}))
+	}
+	deployCommits(t, "c", fra)
+	testenv.Check(t, releasesOn(t, fra).rollBack("bbbb"))
 }

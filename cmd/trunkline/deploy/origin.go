@@ -81,3 +81,20 @@ func (f *fleet) origins() (map[string]Origin, error) {
 	}
 	return origins, nil
 }
+
+// recordCommit replaces a release's dirty origin, once the same build has been made from a commit.
+func (f *fleet) recordCommit(release string, o Origin) error {
+	if o.Commit == "" || o.Dirty {
+		return nil
+	}
+	origins, err := f.origins()
+	if err != nil || !origins[release].Dirty {
+		return err
+	}
+	o.DeployedAt = origins[release].DeployedAt
+	text, err := json.Marshal(o)
+	if err != nil {
+		return err
+	}
+	return f.each(func(h *host) error { return h.call("replace_origin", release, string(text)) })
+}

@@ -81,7 +81,7 @@ func (r *releases) copyTo(h *host, kept release) error {
 		return r.source.wrap(err)
 	}
 	archive, _ := base64.StdEncoding.DecodeString(encoded) // tar rejects a corrupt archive
-	return h.install(kept.name, build{archive, kept.digest}, "", r.file.processes.adapt(source.layouts[kept.name], own))
+	return h.install(kept.name, build{archive: archive, digest: kept.digest}, "", r.file.processes.adapt(source.layouts[kept.name], own))
 }
 
 func (h *host) install(name string, b build, state string, l layout) error {
@@ -104,6 +104,9 @@ func (r *releases) release(b build, wanted map[*host]envFile) error {
 		live, _ := r.source.find(r.live)
 		differs := func(h *host) bool { return h.env != envOf(h) || machines[h].layouts[r.live] != layoutOf(h) }
 		if live.digest == b.digest && r.first(differs) == nil {
+			if err := r.recordCommit(r.live, b.origin); err != nil {
+				return err
+			}
 			return r.switchTo(r.live)
 		}
 	}

@@ -155,7 +155,7 @@ func (r *restoration) unpack() error {
 	}
 
 	facts := parseFacts(out)
-	r.build = build{[]byte(facts["release"]), strings.TrimSpace(facts["digest"])}
+	r.build = build{archive: []byte(facts["release"]), digest: strings.TrimSpace(facts["digest"])}
 	r.saved.env = envFile(facts["variables"])
 	r.saved.keyDigest, _, _ = strings.Cut(facts["key"], " ")
 	if r.saved.env.get("APP_SECRET") == "" {

@@ -38,6 +38,11 @@ list_origins() {
   done
 }
 
+# replace_origin RELEASE JSON
+replace_origin() {
+  [ ! -d "$releases/$1" ] || printf '%s' "$2" >"$releases/$1/origin.json"
+}
+
 # show_log RELEASE omits repeated lines, deep stack frames and empty fields, which would crowd out an error's message.
 show_log() {
   local units
