@@ -183,7 +183,7 @@ export class StoreMonitor {
     const answer = Buffer.from(list);
     if (answer.length === 16 && answer.readBigUInt64BE() === WRITE_PROBE_ROOM) {
       answer.writeBigUInt64BE(1n, 8);
-      return await this.#probe.run(this) ? answer : undefined;
+      return await this.#probe.run(this, this.#log) ? answer : undefined;
     }
 
     const offsets = Array.from({ length: answer.length / 16 }, (_, i) => 16 * i);

@@ -2,6 +2,7 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { ID_FOLDER } from "../store/store.js";
+/** @import { Log } from "../backend.js" */
 /** @import { Bucket } from "../store/store.js" */
 
 /** The room that a node looks for to request a probe. */
@@ -14,30 +15,37 @@ export const WRITE_PROBE_ROOM = 2n ** 64n - 2n;
 const PROBE_SIZES = [1800, 32 << 10];
 
 export class WriteProbe {
-  #isRunning = false;
-  /** Probes share a name until one has deleted it, so that a failing store does not fill up. @type {string | undefined} */
-  #file;
+  /**
+   * Each running probe takes one, so a retry can pass a call that hangs on a dead connection. A slot keeps its file's name until the file
+   * is deleted, so that a failing store does not fill up.
+   * @type {{ file?: string }[]}
+   */
+  #freeSlots = [{}, {}];
+  #isFailing = false;
 
   /**
-   * Reports whether the store accepts files like those of rooms. It returns false immediately while another probe is running.
-   * @param {Bucket & { confirmID(): Promise<void> }} store
+   * Reports whether the store accepts files like those of rooms. It returns false immediately while two other probes are running.
+   * @param {Bucket & { confirmID(): Promise<void> }} store @param {Log} log
    */
-  async run(store) {
-    if (this.#isRunning) return false;
-    this.#isRunning = true;
+  async run(store, log) {
+    const slot = this.#freeSlots.pop();
+    if (!slot) return false;
     try {
       await store.confirmID();
       for (const size of PROBE_SIZES) {
-        this.#file ??= `check-${randomUUID()}`;
-        await store.create(ID_FOLDER, this.#file, randomBytes(size)); // incompressible
-        await store.delete(ID_FOLDER, this.#file);
-        this.#file = undefined;
+        slot.file ??= `check-${randomUUID()}`;
+        await store.create(ID_FOLDER, slot.file, randomBytes(size)); // incompressible
+        await store.delete(ID_FOLDER, slot.file);
+        slot.file = undefined;
       }
+      this.#isFailing = false;
       return true;
-    } catch {
+    } catch (error) {
+      if (!this.#isFailing) log.warn(`trunkline: the store failed a write for the health URL: ${error}`);
+      this.#isFailing = true;
       return false;
     } finally {
-      this.#isRunning = false;
+      this.#freeSlots.push(slot);
     }
   }
 }

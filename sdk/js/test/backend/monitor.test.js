@@ -35,9 +35,19 @@ describe("a write probe", () => {
     const { store, files, state } = await start(t), before = structuredClone(files);
     let creates = 0;
     state.fault = (operation) => operation === "create" && creates++;
-    assert.deepEqual(await Promise.all([store.findRooms(probe), store.findRooms(probe)]), [probe, undefined]);
-    assert.equal(creates, 2);
+    assert.deepEqual(await Promise.all([1, 2, 3].map(() => store.findRooms(probe))), [probe, probe, undefined]);
+    assert.equal(creates, 4);
     assert.deepEqual(structuredClone(files), before);
+  });
+
+  test("is answered at the node's retry while an earlier one hangs on a dead connection", async (t) => {
+    const { store, state } = await start(t), startedAt = performance.now();
+    let calls = 0;
+    state.fault = (operation) => operation === "create" && calls++ === 0 && hang();
+    void store.findRooms(probe);
+    await until(() => performance.now() - startedAt > 2000);
+    assert.equal(store.health, 0);
+    assert.deepEqual(await store.findRooms(probe), probe);
   });
 
   for (const failing of ["read", "create", "delete"]) {
