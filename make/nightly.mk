@@ -1,10 +1,12 @@
 # The long tests of `make test-release` and `make test-nightly`, and the searches of `make test-search`. Deployments are in release.mk.
 
 # These steps gate a release, so all of them use fixed seeds. An interrupted step starts over, so split one that takes over 20 minutes.
+# The scenarios mostly wait but have time limits, so they run in two lanes, and only steps at the lowest priority run alongside them.
 RELEASE_SCENARIOS := process-scenarios-1 process-scenarios-2 world-process-scenarios-1 world-process-scenarios-2
-RELEASE_STEPS     := simulation race-rest race-faults race-node hundred-nodes runbooks older-programs older-scenarios compat \
-  $(RELEASE_SCENARIOS) terraform-modules terraform-openstack terraform-aws helm-test
-RELEASE_STAGES     = '$(RELEASE_STEPS)' $(DEPLOYMENT_STAGES)
+RELEASE_STEPS     := simulation older-programs compat terraform-modules terraform-openstack terraform-aws helm-test
+CPU_BOUND_STEPS   := race-rest race-faults race-node hundred-nodes
+RELEASE_STAGES     = '$(filter %-1,$(RELEASE_SCENARIOS)) runbooks | $(filter %-2,$(RELEASE_SCENARIOS)) older-scenarios | nice $(RELEASE_STEPS)' \
+  '$(CPU_BOUND_STEPS)' $(DEPLOYMENT_STAGES)
 
 # The nightly run works through the same steps, so that a release holds no surprises. Only it runs the mutants, and repeats the fake-time
 # scenarios with processes. DAY, from 1 to 7, chooses one of the WEEKLY lists and a seventh of the scenarios and the mutants.
