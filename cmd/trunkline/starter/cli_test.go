@@ -140,4 +140,7 @@ func TestUpgradeScriptDoesNotGoBackWithinAVersion(t *testing.T) {
 	if !strings.Contains(out, "Building commit "+release[:12]) {
 		t.Errorf("--to did not go back:\n%s", out)
 	}
+
+	unpushed := newPinnedProject(t, pin{Version: "1.0.0", Commit: strings.Repeat("a", 40), Repository: r.dir})
+	unpushed.fails("node vendor/cli/main.js upgrade", "may be newer than v1.0.0")
 }

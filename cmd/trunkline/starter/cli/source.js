@@ -63,9 +63,12 @@ function checkOut(repository, ref, current, directory) {
   const wanted = ref ?? git("tag", "--sort=-version:refname")?.split("\n").find((tag) => /^v\d+\.\d+\.\d+$/.test(tag)) ?? "HEAD";
   const commit = findCommit(wanted) ?? findCommit(`origin/${wanted}`);
   if (!commit) throw new Error(`${repository} does not have ${wanted}; ${advice}`);
-  const pinned = ref ? undefined : current && findCommit(current);
-  if (pinned && pinned !== commit && git("merge-base", "--is-ancestor", commit, pinned) !== undefined) {
-    throw new Error(`the project's Trunkline is newer than ${wanted}; choose a version with 'npm run upgrade -- --to TAG|BRANCH|COMMIT'`);
+  if (!ref && current) {
+    const pinned = findCommit(current);
+    if (!pinned || pinned !== commit && git("merge-base", "--is-ancestor", commit, pinned) !== undefined) {
+      throw new Error(`the project's Trunkline ${pinned ? "is" : `is not in ${repository}, and may be`} newer than ${wanted}; `
+        + "choose a version with 'npm run upgrade -- --to TAG|BRANCH|COMMIT'");
+    }
   }
   if (git("checkout", "--quiet", "--detach", commit) === undefined) throw new Error(`cannot check out ${commit}`);
   return commit;
