@@ -26,9 +26,9 @@ mkdir dev/pts dev/shm
 mount -t devpts none dev/pts
 ln -s pts/ptmx dev/ptmx
 
-# Only the journal and the user data start. apt has no lists to read, and no manual pages to index.
+# Only the journal and the user data start. apt has no lists to read, and no manual pages to index. Tests check what is left in /var/tmp.
 rm -rf etc/systemd/system/* usr/lib/systemd/system/*.wants usr/lib/systemd/system-generators
-rm -rf var/lib/apt/lists/* var/lib/dpkg/updates/* var/lib/man-db/auto-update
+rm -rf var/tmp/* var/lib/apt/lists/* var/lib/dpkg/updates/* var/lib/man-db/auto-update
 cat >etc/systemd/system/user-data.service <<END
 [Unit]
 Wants=systemd-journald.service

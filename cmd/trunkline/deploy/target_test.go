@@ -12,7 +12,8 @@ import (
 )
 
 // fakeSSH runs its command locally. A host's name is the state of its node, or "down", and the node's ID is that name with "node-".
-// A host whose name begins with "asks" needs a prompt, which leaves a file.
+// A host whose name begins with "asks" needs a prompt, which leaves a file. A killed session leaves its scratch directory, so that goes
+// next to the script.
 const fakeSSH = `#!/usr/bin/env bash
 export HOST=${*: -2:1}
 if [ "$HOST" = down ]; then echo "Connection timed out" >&2; exit 255; fi
@@ -20,7 +21,7 @@ if [[ $HOST = asks* && $* = *BatchMode=yes* ]]; then echo "Permission denied (pa
 if [[ $HOST = asks* ]]; then touch "$0.$HOST"; fi
 if [[ ${!#} != *"'bash' '-s'"* ]]; then exec sh -c "${!#}"; fi
 export OVERRIDES='identify_node() { fact config echo "node-id: node-$HOST"; }; node_readiness() { echo "${HOST%[0-9]}"; }; '$MORE_OVERRIDES
-exec bash -s < <(sed -u -e 's|/run/game-deploy.lock|/dev/null|' -e '/^serve [A-Z0-9]* [0-9]*$/ { s/^/eval "$OVERRIDES"; /; q; }'; exec cat)
+exec bash -s "${0%/*}" < <(sed -u -e 's|/run/game-deploy.lock|/dev/null|' -e '/^serve [A-Z0-9]* [0-9]*$/ { s/^/eval "$OVERRIDES"; /; q; }'; exec cat)
 `
 
 // fakeTarget lists hosts of fakeSSH, on which trunkline is the given script.
