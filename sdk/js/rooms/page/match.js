@@ -18,20 +18,33 @@ export function withMatch(game, track = (joining) => joining) {
     const searches = new Map();
     const match = async (key = "") => {
       if (typeof key !== "string" || !KEY.test(key)) throw new TypeError("invalid key: use up to 20 letters, digits, hyphens and underscores");
-      if (!searches.has(key)) searches.set(key, track(search(game[matchmakerOf(kind)](key), game[kind])).finally(() => searches.delete(key)));
+      if (!searches.has(key)) searches.set(key, track(search(() => game[matchmakerOf(kind)](key), game[kind])).finally(() => searches.delete(key)));
       return searches.get(key);
     };
     return Object.assign(game[kind], { match });
   });
 }
 
-/** @param {any} matchmaker its handle @param {(id: string) => any} join */
-async function search(matchmaker, join) {
+/** @param {() => any} open returns the matchmaker's handle @param {(id: string) => any} join */
+async function search(open, join) {
   /** @type {string[]} */
   const refused = [];
+  let matchmaker = open(), reopened = 0;
+
+  /** An idle matchmaker deletes itself, even while a client is connecting or reconnecting to it. @returns {Promise<string>} */
+  async function ask() {
+    try {
+      return !refused.length && await matchmaker.joined || await matchmaker.find(refused);
+    } catch (error) {
+      if (matchmaker.error?.code !== "deleted" || ++reopened >= MAX_ATTEMPTS) throw error;
+      matchmaker = open();
+      return ask();
+    }
+  }
+
   try {
-    for (let id = await matchmaker.joined ?? await matchmaker.find([]), refusals = 0; ; id = await matchmaker.find(refused)) {
-      const room = join(id);
+    for (let refusals = 0; ;) {
+      const id = await ask(), room = join(id);
       try {
         await admission(room);
         return room;
