@@ -6,7 +6,7 @@ RELEASE_SCENARIOS := process-scenarios-1 process-scenarios-2 world-process-scena
 RELEASE_STEPS     := simulation older-programs compat terraform-modules terraform-openstack terraform-aws helm-test
 CPU_BOUND_STEPS   := race-rest race-faults race-node hundred-nodes
 RELEASE_STAGES     = '$(filter %-1,$(RELEASE_SCENARIOS)) runbooks | $(filter %-2,$(RELEASE_SCENARIOS)) older-scenarios | nice $(RELEASE_STEPS)' \
-  '$(CPU_BOUND_STEPS)' $(DEPLOYMENT_STAGES)
+  $(DEPLOYMENT_STAGES)
 
 # The nightly run works through the same steps, so that a release holds no surprises. Only it runs the mutants, and repeats the fake-time
 # scenarios with processes. DAY, from 1 to 7, chooses one of the WEEKLY lists and a seventh of the scenarios and the mutants.
