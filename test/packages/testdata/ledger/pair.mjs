@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { isRefusal } from "@trunkline/rooms/play";
 import { COLUMNS, hasSpace, newGame, play, turnOf } from "../server/game.ts";
@@ -47,7 +48,7 @@ export class Pair extends Bot {
     this.#history = [newGame()];
     this.#committed = new Map();
     for (const game of this.#games) {
-      let room = await this.timed(game.match.match(this.name));
+      let room = await this.timed(this.#search(game));
       const [first = room] = this.#rooms;
       if (room.id !== first.id) { // one of them has failed over to another region, or the reservation has expired
         void room.close();
@@ -58,6 +59,16 @@ export class Pair extends Bot {
       await this.timed(room.rename(this.name)); // the seat is final only after a commit
     }
     for (const room of this.#rooms) room.subscribe(() => this.#rooms.includes(room) && this.#checkView(room));
+  }
+
+  /** Bots can finish a match before its matchmaker learns that it is full, and are then offered their own match again. */
+  async #search(game) {
+    for (;;) {
+      const room = await game.match.match(this.name);
+      if (!room.state.moves) return room;
+      await room.close();
+      await sleep(500); // backoff
+    }
   }
 
   #noteCommitted(room, moves) {
