@@ -1,12 +1,13 @@
 # The long tests of `make test-release` and `make test-nightly`, and the searches of `make test-search`. Deployments are in release.mk.
 
 # These steps gate a release, so all of them use fixed seeds. An interrupted step starts over, so split one that takes over 20 minutes.
-# The scenarios mostly wait but have time limits, so they run in two lanes, and only steps at the lowest priority run alongside them.
+# The scenarios and the failover test mostly wait but have time limits, so only steps at the lowest priority run alongside them. Nodes with
+# the race detector need both cores, so race-node runs alone.
 RELEASE_SCENARIOS := process-scenarios-1 process-scenarios-2 world-process-scenarios-1 world-process-scenarios-2
-RELEASE_STEPS     := simulation older-programs compat terraform-modules terraform-openstack terraform-aws helm-test
-CPU_BOUND_STEPS   := race-rest race-faults race-node hundred-nodes
-RELEASE_STAGES     = '$(filter %-1,$(RELEASE_SCENARIOS)) runbooks | $(filter %-2,$(RELEASE_SCENARIOS)) older-scenarios | nice $(RELEASE_STEPS)' \
-  $(DEPLOYMENT_STAGES)
+RELEASE_STAGES     = \
+  '$(filter %-1,$(RELEASE_SCENARIOS)) runbooks | $(filter %-2,$(RELEASE_SCENARIOS)) older-scenarios | nice race-rest simulation older-programs compat' \
+  '$(SOLO_DEPLOYMENTS) | nice race-faults hundred-nodes terraform-modules terraform-openstack terraform-aws helm-test' \
+  race-node '-j3 $(filter-out $(SOLO_DEPLOYMENTS),$(LONG_DEPLOYMENTS))'
 
 # The nightly run works through the same steps, so that a release holds no surprises. Only it runs the mutants, and repeats the fake-time
 # scenarios with processes. DAY, from 1 to 7, chooses one of the WEEKLY lists and a seventh of the scenarios and the mutants.

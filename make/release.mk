@@ -18,10 +18,9 @@ deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.j
 	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
 
 # Each long deployment is a target with its test's name. They mostly wait, so the gate runs three at a time. The failover test limits how
-# long players wait, so only steps at the lowest priority run alongside it.
-LONG_DEPLOYMENTS  := $(shell sed -nE 's/^func (Test[A-Za-z0-9_]+).*/\1/p' $(wildcard test/packages/*_nightly_test.go) /dev/null)
-SOLO_DEPLOYMENTS  := TestDeployedDatabaseFailsOver
-DEPLOYMENT_STAGES := '$(SOLO_DEPLOYMENTS) | nice $(CPU_BOUND_STEPS)' '-j3 $(filter-out $(SOLO_DEPLOYMENTS),$(LONG_DEPLOYMENTS))'
+# long players wait, so no other deployment runs alongside it.
+LONG_DEPLOYMENTS := $(shell sed -nE 's/^func (Test[A-Za-z0-9_]+).*/\1/p' $(wildcard test/packages/*_nightly_test.go) /dev/null)
+SOLO_DEPLOYMENTS := TestDeployedDatabaseFailsOver
 
 long-deployments: $(LONG_DEPLOYMENTS) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
 

@@ -107,7 +107,7 @@ func TestOnlySearchesTryNewInputs(t *testing.T) {
 	}
 	for _, step := range stepsOf(t, "test-search") {
 		if !slices.ContainsFunc(strings.Split(dryRun(t, step), "\n"), isSearch) {
-			t.Errorf("`make %s` tries nothing new, so it belongs in RELEASE_STEPS", step)
+			t.Errorf("`make %s` tries nothing new, so it belongs in RELEASE_STAGES", step)
 		}
 	}
 }
