@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2154
-# Serves the commands for a live game. Nothing here changes the host, or needs its node or free disk space.
+# Serves the commands for a live game. Nothing here outlasts the session, or needs the host's node or free disk space.
 
 identify_node() {
   fact config cat /etc/trunkline/trunkline.yaml

@@ -40,7 +40,7 @@ list_origins() {
 
 # replace_origin RELEASE JSON
 replace_origin() {
-  [ ! -d "$releases/$1" ] || printf '%s' "$2" >"$releases/$1/origin.json"
+  [ ! -d "$releases/$1" ] || write_file "$releases/$1/origin.json" 644 "$2"
 }
 
 # show_log RELEASE omits repeated lines, deep stack frames and empty fields, which would crowd out an error's message.
