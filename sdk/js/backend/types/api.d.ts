@@ -34,7 +34,7 @@ export declare class Room<RoomData = any, SessionData = any> {
     get alarm(): number | null;
     /**
      * Replaces the room's alarm. It is committed with the room's content, and runs the handler `alarm` even if the room has left by then.
-     * It needs the option `store`. It runs after the commit that sets it, unless an earlier alarm was already due.
+     * It requires the `store` option. The alarm fires after the commit that sets it, unless an earlier one was already due.
      * @param {number | Date | null} time in Unix milliseconds, or null to cancel. A time in the past is due at once
      */
     setAlarm(time: number | Date | null): void;

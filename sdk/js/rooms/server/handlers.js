@@ -42,7 +42,7 @@ const REJOIN_WAIT_MS = 10_000;
 const LARGE_ROOM = 64 << 10;
 
 /**
- * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`. Use it to handle
+ * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then requires the `store` option. Use it to handle
  * signals yourself.
  * @param {Rooms} rooms
  * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "maxMessage" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,

@@ -28,7 +28,7 @@ export type TypedOptions = {
     inspect?: boolean;
 };
 /**
- * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then needs the option `store`. Use it to handle
+ * Turns a game's classes into handlers for `serve` of @trunkline/backend, which then requires the `store` option. Use it to handle
  * signals yourself.
  * @param {Rooms} rooms
  * @param {Pick<Options, "rejoinWait" | "releaseAfter" | "maxMessage" | "log"> & TypedOptions} [options] pass the same `rejoinWait`, `releaseAfter`,
