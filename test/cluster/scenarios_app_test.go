@@ -91,6 +91,16 @@ func (r *rig) failStore(backend string) (repair func()) {
 	return func() { harness.Check(r.t, os.Symlink(r.dir, r.storePath(backend))) }
 }
 
+// breakStore makes every call of one backend's store fail, like a dead database, by pointing its link at itself.
+func (r *rig) breakStore(backend string) (repair func()) {
+	restore, link := r.failStore(backend), r.storePath(backend)
+	harness.Check(r.t, os.Symlink(link, link))
+	return func() {
+		harness.Check(r.t, os.Remove(link))
+		restore()
+	}
+}
+
 // crashBackends starts a new room whose handler ends each backend. The returned function waits until the room is contained.
 func (r *rig) crashBackends(handler string) (wait func()) {
 	r.crashingRooms++

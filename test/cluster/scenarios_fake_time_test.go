@@ -107,6 +107,30 @@ func TestFakeTimeClientsRetryWhenNoBackendCanLoadTheirRoom(t *testing.T) {
 	runInFakeTime(t, faultScenario{name: "no backend can load", run: run, prepare: addTallies, mayGap: true, knownFinding: reason}, inOneRegion)
 }
 
+// One host may have both a room's backend and the database, so the room fails over during an outage that the other backends know of.
+func TestFakeTimeClientsWaitWhileNoBackendCanLoadTheirRoom(t *testing.T) {
+	run := func(r *rig) {
+		r.affectAll()
+		r.record(event{Op: "overlap"})
+		repairStore := r.breakStore("b3")
+		time.Sleep(5 * time.Second) // b3 notices the outage
+		restarts := []func(){r.killBackend("b1"), r.killBackend("b2")}
+		time.Sleep(25 * time.Second) // about as long as a failover of the database
+
+		answered := r.expectEvent("answer")
+		repairStore()
+		answered()
+		for _, restart := range restarts {
+			restart()
+		}
+		r.waitBackendsHealthy()
+		if findings := query(r, func(k *checker) []string { return slices.Clone(k.findings) }); len(findings) > 0 {
+			r.t.Errorf("clients were disconnected: %s", findings)
+		}
+	}
+	runInFakeTime(t, faultScenario{name: "an outage during a failover", run: run, prepare: addTallies, mayGap: true}, inOneRegion)
+}
+
 func runSeed(t *testing.T, spec faultScenario, seed uint64, where layout) {
 	t.Logf("TRUNKLINE_SEED=%d", seed)
 	bubble.Test(t, func(t *testing.T) {

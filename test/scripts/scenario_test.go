@@ -287,9 +287,11 @@ func (s *scenario) runStore(text string) {
 		}
 	case verb == "seed":
 		s.seed(strings.Fields(kind))
+	case verb == "down" || verb == "up":
+		s.store.setDown(verb == "down")
 	case verb == "fence":
 		s.store.fence(s.t)
-	case (verb == "block" || verb == "fail" || verb == "lose") && (kind == "open" || kind == "commit" || kind == "delete"):
+	case (verb == "block" || verb == "fail" || verb == "lose") && slices.Contains([]string{"open", "read", "commit", "delete"}, kind):
 		s.store.inject(verb, kind)
 	default:
 		s.fail("unknown step; see README.md")

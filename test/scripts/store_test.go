@@ -26,7 +26,8 @@ type fakeStore struct {
 
 	mu     sync.Mutex
 	files  map[string][]byte // by "folder/name"
-	faults map[string]string // "block", "fail" or "lose", for the next "open", "commit" or "delete"
+	faults map[string]string // "block", "fail" or "lose", for the next "open", "read", "commit" or "delete"
+	down   bool              // every call without such a fault fails
 
 	waits, resume chan struct{}
 	settled       chan struct{} // closed when a backend has confirmed the first commit, by reading its seal
@@ -46,6 +47,12 @@ func (s *fakeStore) inject(fault, kind string) {
 	s.faults[kind] = fault
 }
 
+func (s *fakeStore) setDown(down bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.down = down
+}
+
 func createsState(c call) bool {
 	const kindOffset, kindState = 4, 2 // where a record has its kind, and the kind of a state
 	return c.Op == "create" && bytes.HasPrefix(c.Data, []byte("TRS")) && c.Data[kindOffset] == kindState
@@ -57,6 +64,8 @@ func (s *fakeStore) takeFault(c call) string {
 	case !strings.HasPrefix(c.Folder, "room-"):
 	case c.Op == "list":
 		kind = "open"
+	case c.Op == "read":
+		kind = "read"
 	case c.Op == "delete":
 		kind = "delete"
 	case createsState(c):
@@ -65,6 +74,9 @@ func (s *fakeStore) takeFault(c call) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer delete(s.faults, kind)
+	if s.down {
+		return cmp.Or(s.faults[kind], "fail")
+	}
 	return s.faults[kind]
 }
 

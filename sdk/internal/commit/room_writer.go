@@ -13,8 +13,8 @@ import (
 
 const (
 	storeTimeout = 10 * time.Second
-	// After a failure of the bucket, a load makes at least minOpenAttempts tries to open the room. By then, the store's checks have shown
-	// whether the fault affects only this room. While those checks fail too, the load keeps trying, up to maxOpenAttempts.
+	// A load gives up if minOpenAttempts tries in a row fail while the store's checks pass, because the fault then affects only this room.
+	// While those checks fail too, the load keeps trying, up to maxOpenAttempts.
 	minOpenAttempts, maxOpenAttempts = 3, 30
 )
 
@@ -50,16 +50,24 @@ func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	return state, err
 }
 
-// openWithRetries calls open for a room whose clients wait. If the store was healthy until now, it retries a failure of the bucket every
-// second, within minOpenAttempts and maxOpenAttempts. The store may be failing for all backends, and a refusal would disconnect the
-// clients. If another backend works, the node moves the room once this backend has failed.
+// openWithRetries calls open for a room whose clients wait. It retries a failure of the bucket every second, within minOpenAttempts and
+// maxOpenAttempts. The store may be failing for all backends, and a refusal would disconnect the clients. If another backend works, the
+// node moves the room once this backend has failed.
 func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
-	wasHealthy := w.bucket.Health() == Healthy
+	failuresWhileHealthy := 0
 	for attempt := 1; ; attempt++ {
 		state, err := w.open(ctx)
 		_, rejected := errors.AsType[bucketError](err)
-		mayRetry := attempt < minOpenAttempts || attempt < maxOpenAttempts && w.bucket.Health() != Healthy
-		if !rejected || !wasHealthy || !mayRetry {
+		if !rejected {
+			return state, err
+		}
+
+		if w.bucket.Health() == Healthy {
+			failuresWhileHealthy++
+		} else {
+			failuresWhileHealthy = 0
+		}
+		if failuresWhileHealthy == minOpenAttempts || attempt == maxOpenAttempts {
 			return state, err
 		}
 		slept := chans.Sleep(ctx, SaveInterval)

@@ -6,7 +6,7 @@ import { FencedError, assumeChecked, folderName, isStored, openStore } from "../
 /** @import { NewState, Remains, State, Writer } from "../store/store.js" */
 
 /**
- * A load tries to open the room at least MIN_OPEN_ATTEMPTS times. By then, the store's health checks have shown whether the fault is
+ * A load gives up if MIN_OPEN_ATTEMPTS tries in a row fail while the store's health checks pass, because the fault is then
  * specific to the room. While those checks fail, the load keeps trying, up to MAX_OPEN_ATTEMPTS.
  */
 const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 30, OPEN_PAUSE_MS = 1000;
@@ -67,19 +67,20 @@ export class RoomWriter {
   }
 
   /**
-   * Calls `open` for a room whose clients are waiting. If the store was healthy until now, it retries a failure of the bucket every second,
-   * within MIN_OPEN_ATTEMPTS and MAX_OPEN_ATTEMPTS. The store may be failing for all backends, and a refusal would disconnect the clients.
+   * Calls `open` for a room whose clients are waiting. It retries a failure of the bucket every second, within MIN_OPEN_ATTEMPTS
+   * and MAX_OPEN_ATTEMPTS. The store may be failing for all backends, and a refusal would disconnect the clients.
    * If another backend works, the node moves the room once this one reports FAILED.
    * @param {AbortSignal} signal aborts when the room leaves
    */
   async openWithRetries(signal) {
-    const bucket = this.#bucket, wasHealthy = !bucket.health;
+    const bucket = this.#bucket;
+    let failuresWhileHealthy = 0;
     for (let attempt = 1; ; attempt++) {
       try {
         return await this.open();
       } catch (error) {
-        const mayRetry = attempt < MIN_OPEN_ATTEMPTS || attempt < MAX_OPEN_ATTEMPTS && bucket.health;
-        if (!bucket.hasThrown(error) || !wasHealthy || !mayRetry) throw error;
+        failuresWhileHealthy = bucket.health ? 0 : failuresWhileHealthy + 1;
+        if (!bucket.hasThrown(error) || failuresWhileHealthy === MIN_OPEN_ATTEMPTS || attempt === MAX_OPEN_ATTEMPTS) throw error;
         await sleep(OPEN_PAUSE_MS, undefined, { signal }).catch(() => Promise.reject(error));
       }
     }
