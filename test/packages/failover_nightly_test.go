@@ -42,6 +42,9 @@ func TestDeployedDatabaseFailsOver(t *testing.T) {
 		primary, standby := g.awaitStandby()
 		g.survive(fmt.Sprintf("round %d: partitioning the primary in %s", round+1, primary), func() {
 			w.network.Cut(w.network.Host(primary), w.network.Host(standby), w.network.Host("syd"))
+			if round == 0 { // it must return even if its shutdown hangs
+				w.servers[primary].run("pkill -STOP -f '^postgres: .*background writer'")
+			}
 		})
 		// The former primary must not take over again after it has acted on its own etcd member's stale data.
 		g.playFor(15 * time.Second)

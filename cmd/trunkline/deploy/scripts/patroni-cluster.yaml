@@ -5,6 +5,8 @@ ttl: 20
 loop_wait: 2
 retry_timeout: 9
 primary_start_timeout: 20
+# A former primary whose shutdown hangs would never return as the standby.
+primary_stop_timeout: 30
 # The primary keeps running without etcd for as long as it reaches all standbys.
 failsafe_mode: true
 
