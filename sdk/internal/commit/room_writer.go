@@ -13,7 +13,7 @@ import (
 
 const (
 	storeTimeout = 10 * time.Second
-	// A load gives up if minOpenAttempts tries in a row fail while the store's checks pass, because the fault then affects only this room.
+	// A load is abandoned if minOpenAttempts tries in a row fail while the store's checks pass, because the fault then affects only this room.
 	// While those checks fail too, the load keeps trying, up to maxOpenAttempts.
 	minOpenAttempts, maxOpenAttempts = 3, 30
 )
@@ -50,8 +50,8 @@ func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 	return state, err
 }
 
-// openWithRetries calls open for a room whose clients wait. It retries a failure of the bucket every second, within minOpenAttempts and
-// maxOpenAttempts. The store may be failing for all backends, and a refusal would disconnect the clients. If another backend works, the
+// openWithRetries calls open for a room whose clients wait. It retries a failure of the bucket every second, up to maxOpenAttempts
+// tries. The store may be failing for all backends, and a refusal would disconnect the clients. If another backend works, the
 // node moves the room once this backend has failed.
 func (w *roomWriter) openWithRetries(ctx context.Context) (store.State, error) {
 	failuresWhileHealthy := 0

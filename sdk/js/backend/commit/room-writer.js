@@ -6,7 +6,7 @@ import { FencedError, assumeChecked, folderName, isStored, openStore } from "../
 /** @import { NewState, Remains, State, Writer } from "../store/store.js" */
 
 /**
- * A load gives up if MIN_OPEN_ATTEMPTS tries in a row fail while the store's health checks pass, because the fault is then
+ * A load is abandoned if MIN_OPEN_ATTEMPTS tries in a row fail while the store's health checks pass, because the fault is then
  * specific to the room. While those checks fail, the load keeps trying, up to MAX_OPEN_ATTEMPTS.
  */
 const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 30, OPEN_PAUSE_MS = 1000;
@@ -67,8 +67,8 @@ export class RoomWriter {
   }
 
   /**
-   * Calls `open` for a room whose clients are waiting. It retries a failure of the bucket every second, within MIN_OPEN_ATTEMPTS
-   * and MAX_OPEN_ATTEMPTS. The store may be failing for all backends, and a refusal would disconnect the clients.
+   * Calls `open` for a room whose clients are waiting. It retries a failure of the bucket every second, up to
+   * MAX_OPEN_ATTEMPTS tries. The store may be failing for all backends, and a refusal would disconnect the clients.
    * If another backend works, the node moves the room once this one reports FAILED.
    * @param {AbortSignal} signal aborts when the room leaves
    */

@@ -24,8 +24,8 @@ export declare class RoomWriter {
      */
     open(): Promise<State>;
     /**
-     * Calls `open` for a room whose clients are waiting. It retries a failure of the bucket every second, within MIN_OPEN_ATTEMPTS
-     * and MAX_OPEN_ATTEMPTS. The store may be failing for all backends, and a refusal would disconnect the clients.
+     * Calls `open` for a room whose clients are waiting. It retries a failure of the bucket every second, up to
+     * MAX_OPEN_ATTEMPTS tries. The store may be failing for all backends, and a refusal would disconnect the clients.
      * If another backend works, the node moves the room once this one reports FAILED.
      * @param {AbortSignal} signal aborts when the room leaves
      */
