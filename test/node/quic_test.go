@@ -79,6 +79,7 @@ func TestQUICClientFailsOverToAnotherNode(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)
 	all := harness.NewCluster(t, 3, harness.NewServe, tlsFlags(t)...).Start()
+	all.WaitHealthy() // until then, n1 is the only voter, and killing it would cost the cluster its quorum
 	r := startRecorder(t, all[1])
 	client := r.join(t, all[1], "quic://"+all[0].Client, "quic://"+all[2].Client)
 	r.sendDuringFault(t, client, func() {
