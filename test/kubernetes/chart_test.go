@@ -21,7 +21,7 @@ import (
 const chart = "../../deploy/helm/trunkline"
 
 // releases are the commits whose charts must be upgradable. The nodes run after the last one, whose values lack the most.
-var releases = []string{"414f93e5", "2b01da55", "ece932e9", "40b94997", "d778872b", "a99d6306"}
+var releases = []string{"265c167f", "414f93e5", "2b01da55", "ece932e9", "40b94997", "d778872b", "a99d6306"}
 
 // example returns a file with the values that the manual shows under the given name.
 func example(t *testing.T, name string) string {

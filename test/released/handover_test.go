@@ -119,7 +119,7 @@ func newCounters(t *testing.T) (inGo, inJS counterProgram) {
 func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)
-	for _, commit := range testenv.Releases("d778872b", "40b94997", "ece932e9", "2b01da55", "414f93e5") {
+	for _, commit := range testenv.Releases("d778872b", "40b94997", "ece932e9", "2b01da55", "414f93e5", "265c167f") {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
 			old := buildOldRelease(t, commit)
@@ -134,7 +134,7 @@ func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 				sendRegionalPosts(t, old)
 				passTypedRoom(t, old)
 				rejectDeltas(t, old)
-			case "414f93e5":
+			case "414f93e5", "265c167f":
 				exchangePosts(t, old)
 				sendRegionalPosts(t, old)
 				passTypedRoom(t, old)

@@ -35,7 +35,7 @@ const oldBodyLimit = 1 << 20
 // backend that have only parts of that release show what the mixed ones must keep.
 func TestHTTPPassesBetweenOldAndNewParts(t *testing.T) {
 	t.Parallel()
-	for _, commit := range testenv.Releases("d778872b", "ece932e9", "2b01da55", "414f93e5") {
+	for _, commit := range testenv.Releases("d778872b", "ece932e9", "2b01da55", "414f93e5", "265c167f") {
 		expectBodies := (*way).expectLargeBodies
 		if commit == "d778872b" {
 			expectBodies = (*way).expectBodyLimit

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,6 +63,18 @@ func TestProgramsOfTheFirstReleaseCompileAndRun(t *testing.T) {
 			app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + n.Client}, Room: room, Token: token}).Expect(t, want[0])
 		}
 	}
+}
+
+const recordingRules = "deploy/alerts/trunkline.deprecated.rules.yml"
+
+// recordedMetrics maps the name of each recording rule to the metric that it reads. Both lack the prefix.
+func recordedMetrics(t *testing.T) map[string]string {
+	rule := regexp.MustCompile(`(?m)^ +- record: trunkline_(\w+)\n +expr: .*\btrunkline_(\w+)`)
+	recorded := map[string]string{}
+	for _, m := range rule.FindAllStringSubmatch(readFile(t, root, recordingRules), -1) {
+		recorded[m[1]] = m[2]
+	}
+	return recorded
 }
 
 // The rules run in Prometheus's own engine, on one sample of each metric that they read.

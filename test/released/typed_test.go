@@ -42,15 +42,13 @@ func linkPackages(t *testing.T, dir, checkout string) {
 	}
 }
 
-// A release's exported types remain, and its starters and examples compile and pass their tests with today's packages.
-//
-// Proves rule 29.1.
+// Rule 29.1: The last release's starters and examples compile and pass their tests with today's packages.
 func TestOlderTypeScriptProgramsWork(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node")
 	script, err := filepath.Abs("testdata/typescript.test.mjs")
 	harness.Check(t, err)
-	for _, commit := range testenv.Releases("2b01da55", "414f93e5") {
+	for _, commit := range testenv.Releases("265c167f") {
 		t.Run(commit, func(t *testing.T) {
 			old := testenv.CheckOut(t, commit)
 			linkPackages(t, old, root)

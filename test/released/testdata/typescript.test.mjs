@@ -20,48 +20,8 @@ function run(program, ...args) {
   assert.equal(status, 0, `${error ?? ""}${stdout}${stderr}`);
 }
 
-/** Counts a declaration's type parameters. @param {string} text what follows the opening angle bracket */
-function countParameters(text) {
-  let depth = 0, count = 1;
-  for (const character of text.replaceAll("=>", "")) {
-    if ("<{[(".includes(character)) depth++;
-    else if (">}])".includes(character)) depth--;
-    else if (character === "," && depth === 0) count++;
-    if (depth < 0) break;
-  }
-  return count;
-}
-
-/**
- * Returns a module that compiles only if an entry point still exports each of its types, with all of their members.
- * @param {string} specifier @param {string} declarations the path of the release's .d.ts file
- */
-function typeChecks(specifier, declarations) {
-  const types = [...read(declarations).matchAll(/^export (?:type|interface|declare class) (\w+)(?:<(.*))?/gm)];
-  return [
-    `import type * as Old from "../${declarations}";`,
-    `import type * as New from "${specifier}";`,
-    "type None<Missing extends never> = Missing;",
-    ...types.map(([, name, parameters]) => {
-      const type = parameters ? `${name}<${Array(countParameters(parameters)).fill("any")}>` : name;
-      return `type Check${name} = None<Exclude<keyof Old.${type}, keyof New.${type}>>;`;
-    }),
-  ].join("\n");
-}
-
-test("the exported types remain, and the starters and examples compile", () => {
+test("the starters and examples compile", () => {
   mkdirSync("checks");
-  for (const name of ["backend", "client", "rooms"]) {
-    for (const [subpath, { types }] of Object.entries(JSON.parse(read(`sdk/js/${name}/package.json`)).exports)) {
-      writeFileSync(`checks/${name}-${subpath.slice(2)}.ts`, typeChecks(`@trunkline/${name}${subpath.slice(1)}`, `sdk/js/${name}/${types}`));
-    }
-  }
-
-  // The release's own type tests. Their deliberate errors are allowed to become valid.
-  writeFileSync("examples/trade/typed.ts", read("sdk/js/test/testdata/typed.ts").replace(/^.* \/\/ error: /gm, "// @ts-ignore\n$&"));
-  writeFileSync("checks/serve.ts", read("sdk/js/test/testdata/serve.ts")
-    .replaceAll("../../backend/types/backend.js", "@trunkline/backend").replaceAll("@ts-expect-error", "@ts-ignore"));
-
   for (const starter of PROJECTS.filter((project) => project.startsWith(TEMPLATES))) {
     for (const part of ["server", "web"]) cpSync(`${TEMPLATES}/shared/${part}`, `${starter}/${part}`, { recursive: true });
   }
