@@ -33,6 +33,8 @@ type Verified struct {
 	Data []byte
 	// Server reports whether the app's own server has issued the token, and has set its claim "server" to true.
 	Server bool
+	// SecretKey is the public key of the app secret that signed the token, or zero if a node signed it.
+	SecretKey [32]byte
 	// Expires is the time in the token's exp claim. Verify accepts the token until Expires plus [Leeway].
 	Expires time.Time
 }

@@ -249,6 +249,7 @@ func (c *claims) validate() (v Verified, ok bool) {
 	if c.kid == "" {
 		v.ID = c.Subject
 		v.Type = ""
+		copy(v.SecretKey[:], c.key)
 		v.Server = string(c.Server) == "true"
 		if string(c.Data) != "null" {
 			v.Data = c.Data

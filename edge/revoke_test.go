@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -105,5 +106,37 @@ func TestRemovedSecretIsNotACrash(t *testing.T) {
 			t.Errorf("the last backend got %q and the client %q, want the message at the backend", frames, ann.takeFrames())
 		}
 		ann.leave()
+	})
+}
+
+// joinSignedBy joins room 7 with a token that the given secret has signed.
+func (w *testNode) joinSignedBy(signer string) (*fakeOut, entrance.Session, *entrance.Refusal) {
+	out := &fakeOut{}
+	q := plainJoin(secret, 7, "eve", out)
+	q.Grant = entrance.NewGrant(placement.SecretOf(signer).Key, "")
+	session, refusal := w.r.Join(w.ctx, q)
+	return out, session, refusal
+}
+
+func TestRemovedSecretClosesOnlyTheSessionsThatItSigned(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		edge.setSecrets(secret, nextSecret)
+		owner.attachBackend(tunnel.Native, nextSecret, "rotated")
+		revoked, revokedSession, _ := edge.joinSignedBy(secret)
+		kept, keptSession, _ := edge.joinSignedBy(nextSecret)
+		guest := edge.join(secret, 7, "ann")
+
+		edge.setSecrets(nextSecret)
+		checkReceived(t, "the old secret's client", revoked.takeFrames(), "registered; closed 4401 The secret that signed the token was removed; get a new token")
+		checkReceived(t, "the new secret's client", kept.takeFrames(), "registered")
+		checkReceived(t, "the guest", guest.takeFrames(), "registered")
+		revokedSession.Leave(false)
+		keptSession.Leave(false)
+		guest.leave()
+
+		// The token was verified before the removal.
+		if _, _, refusal := edge.joinSignedBy(secret); refusal == nil || refusal.Code != wire.CodeTokenExpired {
+			t.Errorf("a late join got %v, want code 4401", refusal)
+		}
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// watch applies each change of the table to the router, enforces new bans, and reconciles the backends whose tunnel or flow has changed,
-// until ctx is canceled. If the table no longer has all the changes that watch has missed, it reconciles everything.
+// watch applies each change of the table to the router, enforces bans and revocations, and reconciles the backends whose tunnel or flow
+// has changed, until ctx is canceled. If the table no longer has all the changes that watch has missed, it reconciles everything.
 func (r *Router) watch(ctx context.Context) {
 	table := r.env.Table
 	index := r.startIndex
@@ -36,7 +36,7 @@ func (r *Router) watch(ctx context.Context) {
 			r.env.CallWithRecover(func() { r.applyChange(&changes[i]) })
 			latest = max(latest, changes[i].Index)
 		}
-		r.env.CallWithRecover(func() { r.enforceBans(changes) })
+		r.env.CallWithRecover(func() { r.enforceAccess(changes) })
 		index = latest
 
 		for id, app := range r.changed.take() {
@@ -78,12 +78,12 @@ func (r *Router) applyChange(c *placement.Change) {
 	}
 }
 
-// enforceBans disconnects the banned users from the rooms of each app that has a new ban in changes. It scans the rooms only once,
-// regardless of the number of bans.
-func (r *Router) enforceBans(changes []placement.Change) {
+// enforceAccess disconnects the clients that have lost their access, in each app that has a new ban, secrets or settings in changes. It
+// scans the rooms only once, regardless of the number of changes.
+func (r *Router) enforceAccess(changes []placement.Change) {
 	apps := map[wire.AppID]bool{}
 	for i := range changes {
-		if changes[i].Kind == placement.UserBanned {
+		if changes[i].Kind == placement.UserBanned || changes[i].Kind == placement.AppChanged {
 			apps[changes[i].App] = true
 		}
 	}
@@ -93,12 +93,12 @@ func (r *Router) enforceBans(changes []placement.Change) {
 	}
 	for _, rm := range r.rooms.All() {
 		if apps[rm.App] {
-			rm.Update(rm.CloseBanned)
+			rm.Update(rm.EnforceAccess)
 		}
 	}
 }
 
-// reconcileAll reconciles all peers, backends and rooms with the table, and disconnects banned users and revoked backends. The router calls
+// reconcileAll reconciles all peers, backends and rooms with the table, and disconnects revoked clients and backends. The router calls
 // it after falling too far behind to replay the table's individual changes.
 func (r *Router) reconcileAll() {
 	r.owner.CloseRevoked()
@@ -113,7 +113,7 @@ func (r *Router) reconcileAll() {
 		r.changed.add(entry.App, entry.ID)
 	}
 	for _, rm := range r.rooms.All() {
-		rm.Update(rm.CloseBanned)
+		rm.Update(rm.EnforceAccess)
 	}
 }
 

@@ -29,7 +29,7 @@ type client struct {
 	addr          netip.Addr         // the address that the connection is counted against, until teardown
 	app           wire.AppID         // zero until the URL, the first frame or the token has named it
 	places        entrance.AppPlaces // held in the app's limits; teardown releases them if there is a session
-	expiry        *tokenExpiry       // nil for legacy clients without a cookie, whose sessions outlast their tokens
+	expiry        *tokenExpiry       // nil for Hathora's clients, whose sessions outlast their tokens
 	resume        func()             // runReader, which would otherwise be allocated each time that the reader parks
 	maxMessage    int32              // the size limit of a message, in bytes; the app's limit once the client is admitted
 	rateLimited   bool               // throttle applies

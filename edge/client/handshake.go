@@ -253,11 +253,12 @@ func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom s
 		return
 	}
 	hs.c.room = name
+	hs.c.expiry = newFixedExpiry(admitted.Expires, nil)
 	hs.requestRoom(admitted, room, "agent")
 }
 
 // requestAdmittedRoom stores the join request of an upgrade that package request has admitted. The session will send to the client through
-// out. It also sets the client's app, user, room and size limit from that admission, and the login whose expiry ends the session.
+// out. It also sets the client's app, user, room and size limit from that admission, and the expiry that ends the session.
 func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance.Out) {
 	c := hs.c
 	join := admitted.Join
@@ -266,9 +267,7 @@ func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance
 	c.name = join.Name
 	c.room = join.RoomText()
 	c.maxMessage = int32(admitted.MaxMessage)
-	if admitted.Login != nil {
-		c.expiry = &tokenExpiry{login: admitted.Login}
-	}
+	c.expiry = newFixedExpiry(admitted.Expires, admitted.Login)
 
 	join.Transport = wire.AgentTransport
 	join.RTT = hs.pc.RTT()

@@ -199,7 +199,7 @@ func (n *native) answerHeartbeat(heartbeat *wire.Frame) wire.Frame {
 
 // refreshToken takes the client out of its event loop, verifies a new token, and replaces the session's expiry with that token's. The token
 // must be valid for the session's app, user and room. Otherwise refreshToken closes the connection and returns false. It does the same
-// if another claim has changed: a backend learns those only from a new connection, which every SDK then opens to resume its session.
+// if the grant or another claim has changed: a room learns those only from a new connection, which every SDK then opens to resume.
 func (n *native) refreshToken(token []byte) bool {
 	c := n.c
 	c.pc.LeaveLoop()
@@ -208,7 +208,8 @@ func (n *native) refreshToken(token []byte) bool {
 		c.rejectToken(err)
 		return false
 	}
-	if claims.Name != c.name || hashData(claims.Data) != c.expiry.dataHash || claims.Server != c.expiry.isServer {
+	hasSameRights := claims.Server == c.expiry.isServer && claims.Grant == c.expiry.grant
+	if !hasSameRights || claims.Name != c.name || hashData(claims.Data) != c.expiry.dataHash {
 		c.closeWithLabel(wire.CodeGoingAway, "The token's claims have changed; reconnect", labelClaims)
 		return false
 	}

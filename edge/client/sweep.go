@@ -84,21 +84,29 @@ func (s *Server) sweep(now time.Time) {
 	}
 }
 
-// tokenExpiry tracks when the token of a native session expires, which the client can postpone by sending a new token. For a browser at a
+// tokenExpiry tracks when a session's token expires, which a native client can postpone by sending a new token. For a browser at a
 // room's host, it has the login whose end closes the session instead.
 type tokenExpiry struct {
-	room         wire.RoomID  // the session's room, which a new token must allow; never changes
-	dataHash     uint64       // of the data that the backend has got; never changes
-	isServer     bool         // as in entrance.Claims; never changes
-	expires      atomic.Int64 // Unix milliseconds, 0 for never
-	readerWaited atomic.Bool  // the reader was blocked since the last sweep
+	room         wire.RoomID    // the session's room, which a new token must allow; never changes
+	dataHash     uint64         // of the data that the backend has got; never changes
+	grant        entrance.Grant // as in entrance.Claims; never changes
+	isServer     bool           // as in entrance.Claims; never changes
+	expires      atomic.Int64   // Unix milliseconds, 0 for never
+	readerWaited atomic.Bool    // the reader was blocked since the last sweep
 
 	login *request.Login // replaces the other fields for a browser at a room's host; never changes
 }
 
 func newTokenExpiry(claims *entrance.Claims, room wire.RoomID) *tokenExpiry {
-	t := &tokenExpiry{room: room, dataHash: hashData(claims.Data), isServer: claims.Server}
+	t := &tokenExpiry{room: room, dataHash: hashData(claims.Data), grant: claims.Grant, isServer: claims.Server}
 	t.set(claims.Expires)
+	return t
+}
+
+// newFixedExpiry returns the expiry of a plain WebSocket client, which has no way to send a new token.
+func newFixedExpiry(expires time.Time, login *request.Login) *tokenExpiry {
+	t := &tokenExpiry{login: login}
+	t.set(expires)
 	return t
 }
 
@@ -191,7 +199,7 @@ func (c *client) measureIfCheap() {
 	}
 }
 
-// checkExpiry warns the client while its token has less than a minute left, and closes the connection when the token has expired: with
+// checkExpiry warns a native client while its token has less than a minute left, and closes the connection when the token has expired: with
 // CodeTokenExpired, or with CodeTryLater if its reader was blocked and may have missed a new token. For a browser at a room's host, it only
 // closes the connection when the login has ended.
 func (c *client) checkExpiry(now time.Time) {
@@ -207,16 +215,17 @@ func (c *client) checkExpiry(now time.Time) {
 
 	expires := c.expiry.expires.Load()
 	left := expires - now.UnixMilli()
+	canRenew := c.transport.isNative()
 	waited := c.expiry.readerWaited.Swap(false)
 	if expires == 0 { // the token never expires
 		return
 	}
 	switch {
-	case left <= 0 && waited: // the client may have sent a new token that the reader has not reached
+	case left <= 0 && canRenew && waited: // the client may have sent a new token that the reader has not reached
 		c.Close(wire.CodeTryLater, "The token expired while the client's messages were waiting")
 	case left <= 0:
 		c.Close(wire.CodeTokenExpired, "")
-	case left < time.Minute.Milliseconds(): // on every sweep, because the client's token server may be briefly down
+	case canRenew && left < time.Minute.Milliseconds(): // on every sweep, because the client's token server may be briefly down
 		c.transport.queueControl(wire.Frame{Type: wire.Token, Size: uint32((left + 999) / 1000)})
 		c.Flush()
 	}

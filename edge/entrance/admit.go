@@ -47,6 +47,7 @@ type Claims struct {
 	Data    []byte    // passed to the backend; read-only
 	Expires time.Time // zero if the token never expires
 	Server  bool      // the app's secret has signed the token for one of the app's servers
+	Grant   Grant     // the session or request ends when the app withdraws it
 }
 
 // Authenticator verifies client tokens. Implementations must be safe for concurrent use. If Verify returns an error, the
@@ -307,7 +308,7 @@ func (a *Admission) Join(room Room, from netip.Addr, transport string) (JoinRequ
 	}
 	join := JoinRequest{
 		App: a.App, Room: room.id, RoomName: room.name,
-		User: a.User, Server: a.Server, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1,
+		User: a.User, Server: a.Server, Grant: a.Grant, Name: a.Name, Data: a.Data, Addr: from, Transport: transport, Next: 1,
 	}
 	if a.isForOneRoom() {
 		join.RoomRules = a.admitter.routesFor(&a.Claims).RoomRules

@@ -3,6 +3,7 @@
 //
 //	admit.go      Admitter       the one check of a token, its app's policy and its room
 //	tokens.go     TokenVerifier  the claims of a signed token, and the reason for its rejection
+//	grant.go      Grant          the secret or login method behind a token
 //	apps.go       AppLimits      the sessions and requests of each app
 //	addresses.go  Addresses      a client's address behind proxies, and the connections of each address
 //	throttle.go   Throttle       the rate of one client's input

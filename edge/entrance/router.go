@@ -29,7 +29,8 @@ type JoinRequest struct {
 	App     wire.AppID
 	Room    wire.RoomID
 	User    string
-	Server  bool // as in Claims
+	Server  bool  // as in Claims
+	Grant   Grant // as in Claims
 	Addr    netip.Addr
 	Native  bool          // whether the client uses the native protocol
 	Client  wire.ClientID // zero for legacy clients

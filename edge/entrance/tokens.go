@@ -33,7 +33,10 @@ func (v TokenVerifier) Verify(token []byte) (Claims, error) {
 	if err != nil {
 		return Claims{}, fmt.Errorf("parse token audience: %w", err)
 	}
-	return Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server}, nil
+	return Claims{
+		App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server,
+		Grant: NewGrant(got.SecretKey, got.Type),
+	}, nil
 }
 
 // explainRejectedToken turns an error of [auth.Tokens.Verify] into a TokenError that tells the client what to do, or else returns it as is.

@@ -94,6 +94,8 @@ func ProblemOf(code wire.Code, reason string) *Problem {
 		p.Message = cmp.Or(reason, "The room's backend takes no HTTP requests; upgrade its SDK or agent")
 	case wire.CodeRoomNotFound, wire.CodeUnknownApp:
 		p.Status, p.Code = http.StatusNotFound, code.String()
+	case wire.CodeTokenExpired:
+		return Unauthorized(p.Message)
 	case wire.CodeBanned:
 		p.Status, p.Code = http.StatusForbidden, code.String()
 	case wire.CodeBackendVersion:

@@ -33,6 +33,7 @@ type call struct {
 	join       entrance.JoinRequest // each attempt fills in the head
 	maxMessage int                  // the app's size limit for a message
 	consumer   ratelimit.Consumer   // whom the call counts against
+	expires    time.Time            // of the token; zero without one
 	login      *Login               // nil without a cookie
 
 	flags  wire.RequestFlags // set by the admission, and added to the head of each attempt
@@ -78,6 +79,7 @@ func (c *call) admit(site gateway.Site, from gateway.Peer, tokens *entrance.Toke
 		c.flags |= wire.RequestServer
 	}
 
+	c.expires = claims.Expires
 	if c.TokenInCookie || c.LoginURL != nil {
 		return c.enterAsBrowser(claims)
 	}

@@ -30,6 +30,7 @@ type Admitted struct {
 	Join       entrance.JoinRequest // without Out and Request
 	MaxMessage int                  // the app's size limit for a message
 	Head       []byte               // the encoded wire.RequestHead
+	Expires    time.Time            // of the token; zero without one
 	Login      *Login               // nil unless a cookie has admitted the client
 }
 
@@ -43,7 +44,7 @@ func (u *Upgrade) Admit(site gateway.Site, from gateway.Peer) (Admitted, *gatewa
 	if p != nil {
 		return Admitted{}, p
 	}
-	return Admitted{Join: u.join, MaxMessage: u.maxMessage, Head: u.encodeHead(0, nil), Login: u.login}, nil
+	return Admitted{Join: u.join, MaxMessage: u.maxMessage, Head: u.encodeHead(0, nil), Expires: u.expires, Login: u.login}, nil
 }
 
 // Run calls attempt, and repeats it while delivery.Request allows that, within Config.RequestTimeout. An attempt returns nil if the backend

@@ -34,10 +34,11 @@ type caller struct {
 	// Info describes the caller to the backend. The room's lock guards it once the caller has a room.
 	Info tunnel.Session
 
-	room    *Room        // set at the start of the join, and never changed
-	output  Output       // the client's connection, as a Batch flushes it; safe for concurrent use
-	version namedVersion // safe for concurrent use
-	server  bool         // the caller is one of the app's servers; never changes
+	room    *Room          // set at the start of the join, and never changed
+	output  Output         // the client's connection, as a Batch flushes it; safe for concurrent use
+	version namedVersion   // safe for concurrent use
+	server  bool           // the caller is one of the app's servers; never changes
+	grant   entrance.Grant // never changes
 
 	// The room's lock guards these fields.
 	channel     Channel           // nil until the caller has joined

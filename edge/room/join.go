@@ -108,6 +108,7 @@ func (g *Registry) describe(c *caller, q *entrance.JoinRequest) {
 	}
 
 	c.server = q.Server
+	c.grant = q.Grant
 	c.version.text = q.BackendVersion
 	c.version.inQuery = q.VersionInQuery
 	c.Info = tunnel.Session{
@@ -140,11 +141,11 @@ func (g *Registry) joinRoom(ctx context.Context, c newcomer, q *entrance.JoinReq
 }
 
 // enqueue adds a joining session or request to the room's list of those that wait for a ready path. It returns a refusal instead if the
-// user is banned, or if the join would add a room beyond the limits for new rooms.
+// caller has lost its access, or if the join would add a room beyond the limits for new rooms.
 func (r *Room) enqueue(c newcomer, q *entrance.JoinRequest) *entrance.Refusal {
 	g := r.registry
-	// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
-	if refusal := c.checkBan(); refusal != nil {
+	// The room's lock ensures that either this check or EnforceAccess sees a concurrent ban or revocation.
+	if refusal := c.checkAccess(); refusal != nil {
 		return refusal
 	}
 

@@ -5,11 +5,10 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
-	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has what an operator does to clients: it lists and disconnects sessions, and enforces bans.
+// This file has what an operator does to clients: it lists and disconnects sessions, and looks up bans.
 
 // sessionsOf returns a snapshot of a room's sessions. Callers use the snapshot to call entrance.Out.Info, which may make a
 // system call, without the room's lock.
@@ -65,36 +64,4 @@ func (g *Registry) CheckBan(app wire.AppID, user string) *entrance.Refusal {
 	}
 	expires := time.Unix(ban.Expires, 0).UTC().Format(time.RFC3339)
 	return &entrance.Refusal{Code: wire.CodeBanned, Reason: reason + "; try again after " + expires}
-}
-
-// checkBan returns the refusal for a banned player. Bans never apply to the app's servers, whose user ID a player may have too.
-func (c *caller) checkBan() *entrance.Refusal {
-	if c.server {
-		return nil
-	}
-	return c.room.registry.CheckBan(c.room.App, c.Info.User)
-}
-
-// CloseBanned closes the sessions and requests of banned users, and rejects their waiting joins. The caller must hold the room's lock.
-func (r *Room) CloseBanned() {
-	for _, s := range slices.Backward(r.sessions) { // backward, because Close moves the last session into the gap
-		if why := s.checkBan(); why != nil {
-			s.Close(why.Code, why.Reason)
-		}
-	}
-
-	for _, q := range slices.Backward(r.requests) { // backward, because end moves the last request into the gap
-		if why := q.checkBan(); why != nil {
-			q.end(why)
-		}
-	}
-
-	r.joining = slices.DeleteFunc(r.joining, func(s newcomer) bool {
-		why := s.checkBan()
-		if why != nil {
-			s.closeReason = why
-			chans.Wake(s.wake)
-		}
-		return why != nil
-	})
 }

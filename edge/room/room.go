@@ -19,6 +19,7 @@
 //   - reconcile.go: the room drops its path, is placed again and opens a new one.
 //   - delivery.go: a session moves to the new path, and carries out what package delivery decides.
 //   - operator.go: bans, and what an operator does to sessions.
+//   - access.go: closing the clients whose user is banned, or whose token has been revoked.
 //
 // The other files each have a type that owns its state:
 //
