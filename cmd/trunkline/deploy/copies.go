@@ -22,6 +22,9 @@ func parseCopies(list *yaml.Node, hosts []hostLine) (named []hostLine, err error
 	if isEmpty(list) {
 		return nil, nil
 	}
+	if list.Kind == yaml.ScalarNode && !strings.ContainsAny(list.Value, "/,") {
+		list = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{list}}
+	}
 	if list.Kind != yaml.SequenceNode || len(list.Content) == 0 {
 		return nil, errorAt(list, "set database to a list of the hosts that hold a copy, such as [fra, iad]; a URL belongs in DATABASE_URL")
 	}
@@ -53,13 +56,19 @@ func (h hostLine) isNamed(name string) bool {
 	return slices.ContainsFunc(names, func(own string) bool { return strings.EqualFold(own, name) })
 }
 
-// holders returns the hosts that the file names for a copy of the database.
+// holders returns the hosts that the file names for a copy of the database. Naming only the first host is the same as naming none,
+// unless Patroni already runs the database.
 func (f *fleet) holders() *fleet {
-	return f.where(func(h *host) bool {
+	named := f.where(func(h *host) bool {
 		return slices.ContainsFunc(f.file.copies, func(named hostLine) bool {
 			return named.name == h.name && named.port == h.port && (!named.address.IsValid() || named.address == h.address)
 		})
 	})
+	isReplicated := f.first(func(h *host) bool { return h.database.isCopy }) != nil
+	if !isReplicated && slices.Equal(named.hosts, f.hosts[:1]) {
+		named.hosts = nil
+	}
+	return named
 }
 
 // voters returns the hosts that run etcd: the holders, and others up to voterCount. It prefers present members, and then other regions.
@@ -84,9 +93,9 @@ func (f *fleet) voters() *fleet {
 // databasePorts returns the ports on which other hosts reach the deploy's own database on h.
 func (f *fleet) databasePorts(h *host) (ports []port) {
 	switch {
-	case len(f.file.copies) == 0 && h == f.hosts[0]:
+	case len(f.holders().hosts) == 0 && h == f.hosts[0]:
 		return []port{{databasePort, "tcp"}}
-	case len(f.file.copies) == 0:
+	case len(f.holders().hosts) == 0:
 		return nil
 	case slices.Contains(f.holders().hosts, h):
 		ports = []port{{databasePort, "tcp"}, {patroniPort, "tcp"}}

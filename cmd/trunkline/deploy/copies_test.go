@@ -37,6 +37,8 @@ func fleetWith(t *testing.T, setting string, states ...databaseState) *fleet {
 func TestDatabaseSettingNamesHosts(t *testing.T) {
 	for setting, want := range map[string]string{
 		"":                                     "[]",
+		"database: fra":                        "[]",
+		"database: syd":                        "[192.0.2.4]",
 		"database: [FRA, syd]":                 "[192.0.2.1 192.0.2.4]",
 		"database: [two, root@192.0.2.1]":      "[192.0.2.1 192.0.2.2]",
 		"database:\n- 192.0.2.2\n- 192.0.2.3 ": "[192.0.2.2 192.0.2.3]",
@@ -84,7 +86,7 @@ func TestCopiesNeverReplaceTheRooms(t *testing.T) {
 		"setting removed":           {"", "restore that line", []databaseState{copied, copied}, SwitchStore},
 		"only blank hosts":          {"database: [192.0.2.3, syd]", "add 192.0.2.1 to it", []databaseState{copied, copied}, SwitchStore},
 		"conversion without origin": {"database: [two, syd]", "are on 192.0.2.1; add it", []databaseState{single}, KeepStore},
-		"conversion to one copy":    {"database: [fra]", "at least two", []databaseState{single}, KeepStore},
+		"conversion to one copy":    {"database: [two]", "at least two", []databaseState{single}, KeepStore},
 		"another single server":     {"database: [fra, two]", "two (line 5): it has another database", []databaseState{single, other}, KeepStore},
 		"another cluster's copy":    {"database: [fra, two]", "it has another database", []databaseState{copied, otherCopy}, KeepStore},
 		"all copies lost":           {"database: [fra, two]", "npm run restore", nil, KeepStore},

@@ -29,6 +29,7 @@ var (
 	// A region is one DNS label, with room for the suffix of a node's ID.
 	regionPattern  = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 	sshNamePattern = regexp.MustCompile(`^\w[\w.-]*$`)
+	dayUnit        = regexp.MustCompile(`^(\d+) ?(?:d|days?)$`)
 	// indentedKey matches a top-level key whose comment sign was removed without the space after it.
 	indentedKey   = regexp.MustCompile(`(?m)^[ \t]+(` + strings.Join(topKeys, "|") + `):`)
 	unindentedKey = regexp.MustCompile(`(?m)^\w+:`)
@@ -135,7 +136,7 @@ func parseBackupDays(node *yaml.Node) (*int, error) {
 	if isEmpty(node) {
 		return nil, nil
 	}
-	text := strings.ToLower(scalar(node))
+	text := dayUnit.ReplaceAllString(strings.ToLower(scalar(node)), "$1")
 	if text == "off" || text == "false" {
 		text = "0"
 	}

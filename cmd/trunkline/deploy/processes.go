@@ -21,7 +21,7 @@ const (
 )
 
 var (
-	memoryPattern = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?) ?([MG])(?:I?B)?$`)
+	memoryPattern = regexp.MustCompile(`^(\d{1,6}(?:\.\d+)?) ?([MG])I?B?$`)
 	// processSuffix follows the release in the names of a host's second and later processes.
 	processSuffix = regexp.MustCompile(`^\.\d+`)
 )

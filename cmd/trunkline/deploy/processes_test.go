@@ -19,6 +19,7 @@ func TestLayoutFollowsTheFileAndTheHost(t *testing.T) {
 		{"processes: Auto", large, "[8 960 672]"},
 		{"processes: 1", large, "[1 7936 5904]"},
 		{"processes: 3\nmemory: 1.5 GiB", small, "[3 1536 1104]"},
+		{"memory: 1Gi", large, "[1 1024 720]"},
 		{"memory: 512m", large, "[1 512 336]"},
 	} {
 		f, err := readFile(saved(t, cleanFile+c.text))
