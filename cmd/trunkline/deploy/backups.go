@@ -48,40 +48,41 @@ func parseBackupState(facts map[string]string) backupState {
 // backups schedules the daily backups. Two hosts each make their own, so that no host needs access to another.
 type backups struct {
 	*fleet
-	days   *int    // nil if an existing deployment has never chosen
+	days   int     // 0 if they are off
 	bucket *bucket // nil without one, and until the deployment has checked it
 }
 
+// newBackups keeps the hosts' retention if the file has none. Only the file can turn backups off.
 func newBackups(f *fleet) backups {
-	b := backups{fleet: f, days: f.file.backupDays}
-	if h := f.first(func(h *host) bool { return h.backups.days != nil }); h != nil {
-		b.days = cmp.Or(b.days, h.backups.days)
+	if f.file.backupDays != nil {
+		return backups{fleet: f, days: *f.file.backupDays}
 	}
-	hasPublished := func(h *host) bool {
-		return slices.ContainsFunc(h.releases, func(r release) bool { return !r.isPending })
+	return backups{fleet: f, days: cmp.Or(f.recordedBackupDays(), defaultBackupDays)}
+}
+
+// recordedBackupDays returns the longest retention on any host, or 0 if none makes backups.
+func (f *fleet) recordedBackupDays() (days int) {
+	for _, h := range f.hosts {
+		if h.backups.days != nil {
+			days = max(days, *h.backups.days)
+		}
 	}
-	if f.first(hasPublished) == nil || f.file.backupBucket != "" {
-		b.days = cmp.Or(b.days, new(defaultBackupDays))
-	}
-	return b
+	return days
 }
 
 // makers returns the hosts that make backups: the first, and one more, in another region if possible.
 func (b backups) makers() *fleet {
 	first := b.hosts[0]
 	second := cmp.Or(b.first(func(h *host) bool { return h.region != first.region }), b.first(func(h *host) bool { return h != first }))
-	return b.where(func(h *host) bool { return b.days != nil && *b.days > 0 && (h == first || h == second) })
+	return b.where(func(h *host) bool { return b.days > 0 && (h == first || h == second) })
 }
 
 func (b backups) schedule() error {
-	if b.days == nil {
-		return nil
-	}
 	makers := b.makers().hosts
 	return b.each(func(h *host) error {
-		words, config := []string{"schedule_backups", strconv.Itoa(*b.days)}, ""
+		words, config := []string{"schedule_backups", strconv.Itoa(b.days)}, ""
 		if slices.Contains(makers, h) {
-			words = append(words, backupProgram(*b.days, h.config.keyFile()))
+			words = append(words, backupProgram(b.days, h.config.keyFile()))
 			for _, unit := range []string{"game-backup.service", "game-backup.timer", "game-backup-retry.service", "game-backup-retry.timer"} {
 				words = append(words, unit, script(unit))
 			}
@@ -106,9 +107,6 @@ if [ "${1:-}" = retry ]; then retry_backup %d; else make_backup %[2]d '%s'; fi
 
 // report says how the backups were doing when the deploy began.
 func (b backups) report(isUpgraded bool) {
-	if b.days == nil {
-		b.say("The game has no daily backup. To keep one for a week, add 'backups: %d' to %s.", defaultBackupDays, b.file.path)
-	}
 	makers := b.makers().hosts
 	for _, h := range makers {
 		switch state := h.backups; {

@@ -9,17 +9,20 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-func TestOnlyNewDeploymentsGetBackupsByDefault(t *testing.T) {
+func TestBackupsAreOnUnlessTheFileTurnsThemOff(t *testing.T) {
 	const published, pending = "20260101-000000 a published active", "20260101-000000 a pending active"
 	for _, c := range []struct{ name, key, releases, recorded, want string }{
 		{"new", "", "", "", "7"},
 		{"interrupted first deploy", "", pending, "", "7"},
 		{"new, turned off", "backups: off", "", "", "0"},
-		{"existing", "", published, "", "none"},
+		{"existing", "", published, "", "7"},
 		{"existing, turned on", "backups: 30", published, "", "30"},
 		{"existing, with a bucket", "backup-bucket: https://example.com/saves", published, "", "7"},
 		{"recorded", "", published, "30", "30"},
-		{"recorded as off", "", published, "0", "0"},
+		{"recorded as off", "", published, "0", "7"},
+		{"still off", "backups: off", published, "0", "0"},
+		{"with a unit", "backups: 14d", published, "", "14"},
+		{"with a word", "backups: 14 Days", published, "", "14"},
 		{"changed", "backups: 2", published, "30", "2"},
 	} {
 		f, err := readFile(saved(t, cleanFile+c.key))
@@ -30,10 +33,7 @@ func TestOnlyNewDeploymentsGetBackupsByDefault(t *testing.T) {
 		if err := other.learn(map[string]string{"releases": c.releases, "backup-days": c.recorded}); err != nil {
 			t.Fatal(err)
 		}
-		got := "none"
-		if days := newBackups(&fleet{file: f, hosts: []*host{blank, other}}).days; days != nil {
-			got = fmt.Sprint(*days)
-		}
+		got := fmt.Sprint(newBackups(&fleet{file: f, hosts: []*host{blank, other}}).days)
 		if got != c.want {
 			t.Errorf("%s: got %s days, want %s", c.name, got, c.want)
 		}
@@ -46,10 +46,10 @@ func TestSecondBackupIsMadeInAnotherRegion(t *testing.T) {
 		for i, region := range strings.Fields(regions) {
 			f.hosts = append(f.hosts, &host{hostLine: hostLine{name: fmt.Sprint(i), region: region}})
 		}
-		if got := fmt.Sprint(backups{fleet: f, days: new(7)}.makers().hosts); got != want {
+		if got := fmt.Sprint(backups{fleet: f, days: 7}.makers().hosts); got != want {
 			t.Errorf("%s: got the hosts %s, want %s", regions, got, want)
 		}
-		if off := (backups{fleet: f, days: new(0)}).makers().hosts; len(off) > 0 {
+		if off := (backups{fleet: f, days: 0}).makers().hosts; len(off) > 0 {
 			t.Errorf("%s: the hosts %s make backups that are turned off", regions, off)
 		}
 	}

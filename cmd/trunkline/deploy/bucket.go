@@ -126,9 +126,6 @@ func (d *deployment) chooseBucket() (err error) {
 	if d.backups.bucket, err = newBucket(d.fleet.file, d.env.variables, recorded); err != nil {
 		return fmt.Errorf("%w; set them in %s", err, d.env.path)
 	}
-	if recorded != "" && d.backups.bucket == nil {
-		d.fleet.say("Warning: %s has no backup-bucket, so the hosts will stop uploading their backups.", d.fleet.file.path)
-	}
 	return nil
 }
 

@@ -61,7 +61,7 @@ type Config struct {
 	Upgrade      bool // install the package even on hosts that have Trunkline
 	SkipDNSCheck bool
 	SkipTests    bool
-	Drop         bool // go on even if the file lacks a live host or the zone
+	Drop         bool // go on even if the file lacks a part of the live game
 	StoreChange  StoreChange
 	Force        bool     // stop the old backends without a rollout
 	RolloutFlags []string // for 'trunkline rollout'

@@ -54,3 +54,21 @@ func (f *fleet) droppedCopies() (dropped []string) {
 	}
 	return dropped
 }
+
+// droppedBackups needs the hosts' bucket settings, which chooseBucket reads.
+func (f *fleet) droppedBackups() (dropped []string) {
+	recorded, wanted := f.recordedBackupDays(), newBackups(f).days
+	switch {
+	case wanted >= recorded:
+	case wanted == 0:
+		dropped = append(dropped, "the daily backups")
+	default:
+		dropped = append(dropped, fmt.Sprintf("the backups older than %d days, which the hosts keep for %d days", wanted, recorded))
+	}
+
+	uploader := f.first(func(h *host) bool { return h.backups.bucketConfig != "" })
+	if uploader != nil && f.file.backupBucket == "" {
+		dropped = append(dropped, "the uploads of backups, because backup-bucket is not set")
+	}
+	return dropped
+}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestOnlyAServingBackendOfAnUnlistedHostCountsAsDropped(t *testing.T) {
@@ -76,6 +77,32 @@ func TestOutdatedFileDoesNotStopAStandby(t *testing.T) {
 		}
 		if err := newNodes(f, Config{Drop: true}).check(); err != nil {
 			t.Errorf("%s with --drop: got %v", setting, err)
+		}
+	}
+}
+
+func TestOutdatedFileNeitherEndsUploadsNorShortensRetention(t *testing.T) {
+	const bucket = "backup-bucket: https://example.com/saves\n"
+	for settings, want := range map[string]string{
+		bucket:                  "",
+		bucket + "backups: 90":  "",
+		bucket + "backups: 365": "",
+		bucket + "backups: 7":   "older than 7 days, which the hosts keep for 90",
+		bucket + "backups: off": "the daily backups",
+		"backups: 90":           "backup-bucket is not set",
+	} {
+		blank, live := hostAt("192.0.2.1", ""), hostAt("192.0.2.2", "")
+		live.backups = backupState{days: new(90), bucketConfig: "endpoint = https://example.com"}
+		f := fleetOf(blank, live)
+		f.nameNodes()
+		testenv.Check(t, f.file.parse(cleanFile+settings))
+
+		err := newNodes(f, Config{}).check()
+		if (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", settings, err, want)
+		}
+		if err := newNodes(f, Config{Drop: true}).check(); err != nil {
+			t.Errorf("%q with --drop: got %v", settings, err)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (n *nodes) check() error {
 		return nil
 	})
 	if err == nil && !n.mayDrop {
-		err = n.checkDrops(append(n.droppedZones(), n.droppedCopies()...))
+		err = n.checkDrops(slices.Concat(n.droppedZones(), n.droppedCopies(), n.droppedBackups()))
 	}
 
 	for _, node := range cluster.Nodes {
