@@ -55,7 +55,7 @@ import (
 // Config describes one deploy, rollback or restore.
 type Config struct {
 	File        string // the path of deploy.yaml, in the project's directory; deploy.env has the same base name
-	DatabaseURL string // from the environment; it takes precedence over deploy.env
+	DatabaseURL string // from the user's shell
 	Package     string // a Debian package, or a clone to build it from
 
 	Upgrade      bool // install the package even on hosts that have Trunkline
@@ -195,11 +195,6 @@ func (d *deployment) check(ctx context.Context) (err error) {
 	if err := d.checkHosts(ctx); err != nil {
 		return err
 	}
-	var deployed envFile
-	if h := d.fleet.reference; h != nil {
-		deployed = h.env
-	}
-	d.env.variables.warnOfLiterals(d.fleet.say, deployed)
 	if err := d.checkBucket(); err != nil {
 		return err
 	}

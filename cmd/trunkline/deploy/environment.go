@@ -39,6 +39,8 @@ type environment struct {
 	copies    *copies       // nil unless the file names any
 	base      envFile       // the variables that the user's are added to; empty for those of the hosts
 	former    storeLocation // with a nil host unless the store's location changes
+
+	isURLFromShell bool // deploy.env has no DATABASE_URL, but the shell does
 }
 
 func readEnvironment(cfg Config) (*environment, error) {
@@ -48,8 +50,14 @@ func readEnvironment(cfg Config) (*environment, error) {
 		return nil, err
 	}
 
-	e := &environment{path: path, variables: v}
-	if text := cmp.Or(usertext.Trim(cfg.DatabaseURL), v["DATABASE_URL"]); text != "" {
+	shellURL := usertext.Trim(cfg.DatabaseURL)
+	fileURL, isInFile := v["DATABASE_URL"]
+	if isInFile && shellURL != "" && shellURL != fileURL {
+		return nil, fmt.Errorf("DATABASE_URL differs between your shell and %s; unset it in your shell, or correct the file", path)
+	}
+
+	e := &environment{path: path, variables: v, isURLFromShell: !isInFile && shellURL != ""}
+	if text := cmp.Or(fileURL, shellURL); text != "" {
 		e.database, err = userDatabase(text, filepath.Dir(path))
 	}
 	return e, err
@@ -66,6 +74,9 @@ func (e *environment) resolve(f *fleet, change StoreChange) error {
 }
 
 func (e *environment) chooseStore(f *fleet, change StoreChange) error {
+	if err := e.checkShellURL(f); err != nil {
+		return err
+	}
 	if err := e.chooseDatabase(f); err != nil {
 		return err
 	}
@@ -81,6 +92,21 @@ func (e *environment) chooseStore(f *fleet, change StoreChange) error {
 		}
 	}
 	return nil
+}
+
+// checkShellURL keeps a second game, such as staging or a drill, from getting the DATABASE_URL that the shell has for production.
+func (e *environment) checkShellURL(f *fleet) error {
+	if !e.isURLFromShell || filepath.Base(e.path) == "deploy.env" {
+		return nil
+	}
+	for _, h := range f.hosts {
+		recorded, found, err := recordedStore(h)
+		if err != nil || found && e.hasRoomsOf(recorded) {
+			return err
+		}
+	}
+	return fmt.Errorf("DATABASE_URL is set in your shell, and the hosts in %s do not use that database; "+
+		"unset it, or put it in %s if it is meant for this game", f.file.path, e.path)
 }
 
 func (e *environment) chooseDatabase(f *fleet) (err error) {

@@ -1,11 +1,15 @@
 package deploy
 
 import (
+	"cmp"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func hostAt(address string, env envFile, releases ...release) *host {
@@ -183,5 +187,38 @@ func TestPlusSignInAPasswordIsKept(t *testing.T) {
 	h := hostAt("192.0.2.1", "")
 	if _, _, passwords := (storeLocation{h, d.urlFor(h)}).forCopy(); passwords != "db:5432:*:ann:a+b\n" {
 		t.Errorf("the password file has %q", passwords)
+	}
+}
+
+func TestShellsDatabaseURLNeverOverridesAnotherGames(t *testing.T) {
+	const production, staging = "postgres://ann:hunter2@production/game", "postgres://ann:hunter2@staging/game"
+	blank := hostAt("192.0.2.1", "")
+	live := hostAt("192.0.2.1", "DATABASE_URL="+staging, release{name: "20270101-000000"})
+	for name, c := range map[string]struct {
+		game, file, shell string
+		host              *host
+		want              string
+	}{
+		"both agree":           {"staging", "DATABASE_URL=" + staging, staging, blank, ""},
+		"only the file":        {"staging", "DATABASE_URL=" + staging, "", blank, ""},
+		"only the shell":       {"deploy", "", production, blank, ""},
+		"the hosts' own":       {"staging", "", staging, live, ""},
+		"they differ":          {"deploy", "DATABASE_URL=" + staging, production, blank, "differs between your shell and"},
+		"the file has none":    {"deploy", "DATABASE_URL=", production, blank, "differs between your shell and"},
+		"a drill":              {"drill", "", production, blank, "set in your shell"},
+		"restore on live host": {"staging", "", production, live, "set in your shell"},
+	} {
+		base := filepath.Join(t.TempDir(), c.game)
+		testenv.Check(t, os.WriteFile(base+".env", []byte(c.file), 0o600))
+		e, err := readEnvironment(Config{File: base + ".yaml", DatabaseURL: c.shell})
+		if err == nil && c.want == "" {
+			err = e.checkShellURL(fleetOf(c.host))
+		} else if err == nil {
+			err = e.chooseStore(fleetOf(c.host), SwitchStore) // as a restore does
+		}
+		message := fmt.Sprint(err)
+		if !strings.Contains(message, cmp.Or(c.want, "<nil>")) || strings.Contains(message, "hunter2") {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
+		}
 	}
 }

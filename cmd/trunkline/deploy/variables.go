@@ -18,8 +18,9 @@ type variables map[string]string
 
 var (
 	assignment = regexp.MustCompile(`^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=(.*)$`)
-	// userValue matches a value in quotes or without, and an optional comment.
-	userValue = regexp.MustCompile(`^\s*(?:"([^"]*)"|'([^']*)'|([^"'#\s].*?|))(?:\s+#.*)?$|^(#.*)$`)
+	// quotedValue and bareValue match a value and an optional comment. As in a shell, '\'' is a single quote within single quotes.
+	quotedValue = regexp.MustCompile(`^\s*(?:"([^"]*)"|'((?:[^']|'\\'')*)')(?:\s+#.*)?$`)
+	bareValue   = regexp.MustCompile(`^(.*?)(\s+#(?:\s.*)?)?$`)
 	// plainValue matches the values that need no quotes for systemd or a shell.
 	plainValue      = regexp.MustCompile(`^[\w@%+=:,./-]*$`)
 	escapeInQuotes  = strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `\$`, "`", "\\`")
@@ -28,7 +29,26 @@ var (
 	ownVariables = []string{"APP_ID", "BACKEND_NAME", "NODE_URL", "STORE_DIR"}
 )
 
-// readVariables reads the user's optional file of NAME=VALUE lines. Values are literal: nothing in them is expanded or unescaped.
+// ambiguity is text in a value that dotenv libraries, Compose and shells do not all take literally, or that is probably a slip.
+type ambiguity struct {
+	pattern      *regexp.Regexp
+	what, advice string
+}
+
+var (
+	doubleQuotedAmbiguities = []ambiguity{
+		{regexp.MustCompile("\\$[A-Za-z_{($]|`|^%[A-Z_]+%$"), "what looks like a variable or a command", "write out its result"},
+		{regexp.MustCompile(`\\`), "a backslash", "encode a value with line breaks in base64"},
+	}
+	bareAmbiguities = append([]ambiguity{
+		{regexp.MustCompile(`^#|\s#|#\s`), "a # that may begin a comment", "move the comment to its own line"},
+		{regexp.MustCompile(`^[` + curlyQuotes + `]`), "curly quotes", "use straight quotes"},
+		{regexp.MustCompile(`\s[A-Z][A-Z0-9_]*=`), "what looks like another variable", "put each variable on its own line"},
+	}, doubleQuotedAmbiguities...)
+)
+
+// readVariables reads the user's optional file of NAME=VALUE lines. Nothing is expanded or unescaped, so it rejects a value that may
+// rely on that.
 func readVariables(path string) (variables, error) {
 	text, err := usertext.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -55,19 +75,51 @@ func (v variables) addLine(line string) error {
 		return errors.New("expected NAME=VALUE")
 	}
 
-	name, value := parts[1], userValue.FindStringSubmatch(parts[2])
+	name := parts[1]
 	_, isSet := v[name]
 	switch {
 	case slices.Contains(ownVariables, name):
 		return fmt.Errorf("remove %s, because the deploy sets it", name)
 	case isSet:
 		return fmt.Errorf("%s is set twice", name)
-	case value == nil:
-		return fmt.Errorf("the quotes of %s do not match; a value must fit on one line, and cannot contain its own kind of quote", name)
 	case !utf8.ValidString(line) || strings.ContainsRune(line, 0):
-		return fmt.Errorf("the value of %s is not UTF-8 text", name)
+		return fmt.Errorf("the value of %s is not UTF-8 text; save the file as UTF-8", name)
 	}
-	v[name] = strings.Join(value[1:], "")
+	value, err := parseValue(parts[2])
+	if err != nil {
+		return fmt.Errorf("the value of %s %w", name, err)
+	}
+	v[name] = value
+	return nil
+}
+
+// parseValue parses what follows the equals sign. Its errors continue the words "the value".
+func parseValue(text string) (string, error) {
+	if parts := quotedValue.FindStringSubmatch(text); parts != nil {
+		doubleQuoted, singleQuoted := parts[1], parts[2]
+		if singleQuoted != "" {
+			return strings.ReplaceAll(singleQuoted, `'\''`, "'"), nil
+		}
+		return doubleQuoted, checkUnambiguous(doubleQuoted, doubleQuotedAmbiguities)
+	}
+
+	parts := bareValue.FindStringSubmatch(text)
+	value, comment := usertext.Trim(parts[1]), parts[2]
+	if strings.IndexAny(value, `"'`) == 0 {
+		return "", errors.New(`has quotes that do not match; put it on one line, in single quotes, and write a single quote in it as '\''`)
+	}
+	if strings.ContainsAny(value, `"'`) { // the # may be within those quotes, as in JSON
+		value += comment
+	}
+	return value, checkUnambiguous(value, bareAmbiguities)
+}
+
+func checkUnambiguous(value string, ambiguities []ambiguity) error {
+	for _, a := range ambiguities {
+		if a.pattern.MatchString(value) {
+			return fmt.Errorf("has %s; %s, or put the value in single quotes to keep it as it is", a.what, a.advice)
+		}
+	}
 	return nil
 }
 
@@ -143,19 +195,6 @@ func reportChanges(say progress, before, after envFile) {
 			say("Removing the variable %s", name)
 		default:
 			say("Changing the variable %s", name)
-		}
-	}
-}
-
-// warnOfLiterals warns of values that were probably not meant literally, unless the hosts already have them.
-func (v variables) warnOfLiterals(say progress, deployed envFile) {
-	for _, name := range slices.Sorted(maps.Keys(v)) {
-		switch value := v[name]; {
-		case value == deployed.get(name):
-		case strings.Contains(value, `\n`):
-			say(`Warning: the \n in %s stays a backslash and an n. Encode a value with line breaks in base64.`, name)
-		case value != strings.Trim(value, curlyQuotes):
-			say("Warning: the curly quotes around %s are part of its value. Use straight quotes.", name)
 		}
 	}
 }
