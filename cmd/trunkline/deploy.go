@@ -65,9 +65,10 @@ func (f setupFlags) config() deploy.Config {
 type deployCommand struct {
 	releaseFlags
 	setupFlags
-	SkipTests   bool `help:"Whether to deploy without running 'npm test' first."`
-	MoveStore   bool `help:"Whether to move the saved rooms if the store's location has changed." xor:"store"`
-	SwitchStore bool `help:"Whether to accept a new location of the store, which already has the saved rooms." xor:"store"`
+	SkipTests       bool `help:"Whether to deploy without running 'npm test' first."`
+	SkipCommitCheck bool `help:"Whether to deploy even if the checkout lacks the live release's commit."`
+	MoveStore       bool `help:"Whether to move the saved rooms if the store's location has changed." xor:"store"`
+	SwitchStore     bool `help:"Whether to accept a new location of the store, which already has the saved rooms." xor:"store"`
 }
 
 func (*deployCommand) Help() string {
@@ -78,6 +79,7 @@ or else PostgreSQL on the first host. The backends get the variables in deploy.e
 func (c *deployCommand) Run(ctx context.Context, w *cli) error {
 	cfg := c.config()
 	cfg.SkipTests = c.SkipTests
+	cfg.SkipCommitCheck = c.SkipCommitCheck
 	switch {
 	case c.MoveStore:
 		cfg.StoreChange = deploy.MoveStore

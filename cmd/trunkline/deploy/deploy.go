@@ -25,6 +25,7 @@
 //	environment.go the app, the store and the variables that backends need
 //	tests.go       the game's tests
 //	build.go       the game's build
+//	checkout.go    the check that its checkout has the live commit
 //	origin.go      its commit, and who deployed it when
 //	history.go     the releases that the hosts keep
 //	releases.go    rolling out and publishing a release
@@ -58,13 +59,14 @@ type Config struct {
 	DatabaseURL string // from the user's shell
 	Package     string // a Debian package, or a clone to build it from
 
-	Upgrade      bool // install the package even on hosts that have Trunkline
-	SkipDNSCheck bool
-	SkipTests    bool
-	Drop         bool // go on even if the file lacks a part of the live game
-	StoreChange  StoreChange
-	Force        bool     // stop the old backends without a rollout
-	RolloutFlags []string // for 'trunkline rollout'
+	Upgrade         bool // install the package even on hosts that have Trunkline
+	SkipDNSCheck    bool
+	SkipTests       bool
+	SkipCommitCheck bool
+	Drop            bool // go on even if the file lacks a part of the live game
+	StoreChange     StoreChange
+	Force           bool     // stop the old backends without a rollout
+	RolloutFlags    []string // for 'trunkline rollout'
 
 	// Progress gets one line at a time, which may contain text from a host.
 	Progress func(line string)
@@ -213,6 +215,9 @@ func (d *deployment) check(ctx context.Context) (err error) {
 
 func (d *deployment) checkHosts(ctx context.Context) error {
 	if err := d.fleet.checkNotRestoring(); err != nil {
+		return err
+	}
+	if err := d.checkCommit(ctx); err != nil {
 		return err
 	}
 	if err := d.chooseBucket(); err != nil {

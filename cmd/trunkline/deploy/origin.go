@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/user"
-	"path/filepath"
 	"strings"
 	"time"
 )
@@ -35,28 +33,20 @@ func (o Origin) ShortCommit() string {
 
 // readOrigin omits what it cannot find out, because a deploy must not depend on git.
 func readOrigin(ctx context.Context, project string, now time.Time) Origin {
-	// In a workflow's container, another user owns the checkout. A deploy runs the project's scripts anyway, so git may trust that
-	// directory, but not an enclosing one.
-	trusted, _ := filepath.Abs(project)
-	git := func(args ...string) (string, error) {
-		cmd := exec.CommandContext(ctx, "git", append([]string{"-c", "safe.directory=" + filepath.ToSlash(trusted), "--no-optional-locks"}, args...)...)
-		cmd.Dir = project
-		out, err := cmd.Output()
-		return strings.TrimSpace(string(out)), err
-	}
+	c := checkout(project)
 
 	// In GitHub Actions, a container may lack git.
 	o := Origin{Commit: os.Getenv("GITHUB_SHA"), DeployedAt: now.UTC().Truncate(time.Second)}
-	if files, _ := git("ls-tree", "HEAD"); files != "" { // an enclosing repository may have nothing of the project
-		head, _ := git("log", "-1", "--no-show-signature", "--encoding=UTF-8", "--format=%H %s")
+	if c.isTracked(ctx) {
+		head, _ := c.git(ctx, "log", "-1", "--no-show-signature", "--encoding=UTF-8", "--format=%H %s")
 		o.Commit, o.Subject, _ = strings.Cut(head, " ")
-		changes, err := git("status", "--porcelain", "--untracked-files=normal")
+		changes, err := c.git(ctx, "status", "--porcelain", "--untracked-files=normal")
 		o.Dirty = changes != "" || err != nil
 	}
 
 	if actor := cmp.Or(os.Getenv("GITHUB_TRIGGERING_ACTOR"), os.Getenv("GITHUB_ACTOR")); actor != "" { // they differ in a rerun
 		o.Author = actor + " (GitHub Actions)"
-	} else if name, _ := git("config", "user.name"); name != "" {
+	} else if name, _ := c.git(ctx, "config", "user.name"); name != "" {
 		o.Author = name
 	} else if account, err := user.Current(); err == nil {
 		o.Author = account.Username
@@ -82,19 +72,20 @@ func (f *fleet) origins() (map[string]Origin, error) {
 	return origins, nil
 }
 
-// recordCommit replaces a release's dirty origin, once the same build has been made from a commit.
-func (f *fleet) recordCommit(release string, o Origin) error {
-	if o.Commit == "" || o.Dirty {
-		return nil
-	}
-	origins, err := f.origins()
-	if err != nil || !origins[release].Dirty {
+// recordCommit gives the live release the origin of an identical build, if its own commit is dirty or not in the checkout's history.
+func (r *releases) recordCommit(o Origin) error {
+	origins, err := r.origins()
+	if err != nil {
 		return err
 	}
-	o.DeployedAt = origins[release].DeployedAt
+	isNowCommitted := origins[r.live].Dirty && !o.Dirty
+	if o.Commit == "" || !isNowCommitted && !r.hasDiverged {
+		return nil
+	}
+	o.DeployedAt = origins[r.live].DeployedAt
 	text, err := json.Marshal(o)
 	if err != nil {
 		return err
 	}
-	return f.each(func(h *host) error { return h.call("replace_origin", release, string(text)) })
+	return r.each(func(h *host) error { return h.call("replace_origin", r.live, string(text)) })
 }

@@ -29,6 +29,7 @@ type releases struct {
 	source       *host // has the live release; nil before the first
 	live         string
 	serial       int
+	hasDiverged  bool // the checkout does not descend from the live release's commit
 }
 
 func newReleases(f *fleet, cfg Config) *releases {
@@ -104,7 +105,7 @@ func (r *releases) release(b build, wanted map[*host]envFile) error {
 		live, _ := r.source.find(r.live)
 		differs := func(h *host) bool { return h.env != envOf(h) || machines[h].layouts[r.live] != layoutOf(h) }
 		if live.digest == b.digest && r.first(differs) == nil {
-			if err := r.recordCommit(r.live, b.origin); err != nil {
+			if err := r.recordCommit(b.origin); err != nil {
 				return err
 			}
 			return r.switchTo(r.live)
