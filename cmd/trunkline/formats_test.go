@@ -148,6 +148,9 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 	if release.Level >= 7 {
 		wantApps, wantRooms = 11, 40
 	}
+	if release.Minor >= 8 {
+		wantApps, wantRooms = 12, 46
+	}
 	if err != nil || len(apps) != wantApps || string(gotText) != string(wantText) {
 		t.Errorf("apps: %v\n got %s\nwant %s", err, gotText, wantText)
 	}

@@ -43,7 +43,9 @@ func TestTypedRoomsOfEveryReleaseContinue(t *testing.T) {
 				View:    json.RawMessage(`{"alarmAt":` + farAlarm + `,"items":["sword"],"joins":1,"online":["ann"]}`),
 				Replies: json.RawMessage(`[{"n":2,"value":1}]`),
 			}
-			testenv.Check(t, json.Unmarshal([]byte(readBag(t, f, "ann")), &struct{ Life, Version any }{&want.Life, &want.Version}))
+			saved, err := readBag(t, f, "ann")
+			testenv.Check(t, err)
+			testenv.Check(t, json.Unmarshal([]byte(saved), &struct{ Life, Version any }{&want.Life, &want.Version}))
 
 			n := startReleased(t, f, f.Path("data"))
 			testenv.Go(t, func(ctx context.Context) error {
@@ -53,19 +55,21 @@ func TestTypedRoomsOfEveryReleaseContinue(t *testing.T) {
 			})
 
 			// Nobody joins the sender, so only its stored reminder can load it.
-			target := func(context.Context) (string, error) { return readBag(t, f, "eve"), nil }
+			target := func(context.Context) (string, error) { return readBag(t, f, "eve") }
 			pollAdmin(t, "the retried post", target, func(saved string) bool { return strings.Contains(saved, `"items":["gift from bag:bob"]`) })
 			checkSameJSON(t, "bag:ann", []typedSync{n.syncBag(t, "ann")}, []typedSync{want})
 		})
 	}
 }
 
-func readBag(t *testing.T, f *formats.Files, user string) string {
+func readBag(t *testing.T, f *formats.Files, user string) (string, error) {
 	t.Helper()
 	id := storedRoomID(t, formats.Backend{Secret: formats.Secret("typed")}, "bag:"+user)
 	room, err := store.ReadRoom(t.Context(), store.Dir(f.Path("typed")), id.String())
-	testenv.Check(t, err)
-	return string(room.Content)
+	if err != nil {
+		return "", err
+	}
+	return string(room.Content), nil
 }
 
 // syncBag reconnects as the client that generate.sh killed.

@@ -24,12 +24,21 @@ var archives embed.FS
 // Release identifies an archive.
 type Release struct {
 	Commit string
+	Minor  int    // the N of version 0.N.0
 	Level  uint16 // the table's feature level; 0 in format 1
 }
 
 // Releases lists all archives, oldest first.
 var Releases = []Release{
-	{"06d001e9", 0}, {"7848cbc6", 1}, {"a99d6306", 2}, {"d778872b", 3}, {"40b94997", 4}, {"ece932e9", 5}, {"2b01da55", 6}, {"414f93e5", 7},
+	{"06d001e9", 0, 0},
+	{"7848cbc6", 1, 1},
+	{"a99d6306", 2, 2},
+	{"d778872b", 3, 3},
+	{"40b94997", 4, 4},
+	{"ece932e9", 5, 5},
+	{"2b01da55", 6, 6},
+	{"414f93e5", 7, 7},
+	{"265c167f", 8, 7},
 }
 
 // Files is a private copy of a release's files, with the facts that the release reported about them.
@@ -43,6 +52,8 @@ type Files struct {
 	// These are empty below feature level 3.
 	Routes  []admin.HostRoute
 	Resting []admin.Room
+
+	Match string // the ID of the closed room of the app "arena", from 0.8.0 on
 
 	dir string
 }

@@ -157,6 +157,22 @@ store_ledger() {
   wait $backend 2>/dev/null || true
   retry has_no_backend stored
 }
+has_listing() { "$T" store show arena-match:ranked --raw --store arena | grep -o 'm-[0-9a-f]*-ranked' | grep -vx "$match"; }
+# store_arena writes the real-time rooms that README.md lists, kills their backend, and sets match to the ID of the closed one.
+store_arena() {
+  with_secret arena apps create --name arena
+  APP_SECRET=$(secret arena) node "$here/testdata/arena.mjs" "$work/source" "$(port tunnel)" arena &>"$work/backend.log" &
+  backend=$!
+  retry has_scan arena
+  APP_SECRET=$(secret arena) node "$here/testdata/arena-players.mjs" "$work/source" "http://$(port client)" >"$work/player.log" &
+  player=$!
+  retry grep ^m- "$work/player.log"
+  match=$(<"$work/player.log")
+  retry has_listing
+  kill -KILL $backend $player
+  wait $backend $player 2>/dev/null || true
+  retry has_no_backend stored
+}
 # prepare_rollout APP [FLAG...] leaves a rollout's fencing token and a prepared backend name in the table.
 prepare_rollout() {
   curl -sSf "$TRUNKLINE_ADMIN/v1/roles?app=$(app "$1")" -H 'Content-Type: application/json' -d '{"rollout":42,"takeOver":true}' >/dev/null
@@ -166,14 +182,15 @@ prepare_rollout() {
 back_up_deployment() {
   local host=$work/host scripts=$work/source/cmd/trunkline/deploy/scripts
   local live=$host/opt/game/releases/1
-  mkdir -p "$host"/{etc/trunkline,run} "$live"/{server,web}
+  mkdir -p "$host"/{etc/trunkline,run,var/lib} "$live"/{server,web}
   ln -s "$live/web" "$host/opt/game/page"
   cp "$here/testdata/ledger.mjs" "$live/server/main.js"
   echo '<!doctype html>' >"$live/web/index.html"
   echo fixture >"$live/digest"
+  echo '{"commit":"'"$release"'","subject":"Add a ledger","author":"Zoë","deployedAt":"2027-01-05T12:00:00Z"}' >"$live/origin.json"
   echo "APP_SECRET=$(secret ledger-postgres)" >"$host/etc/game.env"
   cp trunkline.yaml "$host/etc/trunkline"
-  sed -E "s#/(etc|opt|run|var)/#$host&#g" "$scripts/session.sh" "$scripts/backup.sh" >"$work/backup.sh"
+  sed -E "s#/(etc|opt|run|var)/#$host&#g" "$scripts"/{session,bucket,backup}.sh >"$work/backup.sh"
   echo "make_backup 7 cluster.key" >>"$work/backup.sh"
   PATH=$work/source:$PATH DATABASE_URL=$database bash -eu -o pipefail "$work/backup.sh" &>>"$work/log" || { cat "$work/log" >&2; exit 1; }
   mv "$host"/var/backups/game/*.tar.gz backups/deploy.tar.gz
@@ -210,7 +227,7 @@ start_declaring deleted
 echo '{"anonymous":{"separator":"+"},"nickname":{}}' >"$work/login.json"
 with_secret game apps create --name game --max-rooms 500 --max-message 2KiB --login "$work/login.json"
 with_secret game-2 apps secret add game
-mkdir -p stores/go stores/js typed ledger
+mkdir -p stores/go stores/js typed ledger arena
 store_rooms go stores/go "$work/backend"
 store_rooms js-postgres "$database" node "$script"
 "$T" apps set go --max-body 3MiB --compression >/dev/null
@@ -234,7 +251,8 @@ store_rooms go-postgres "$database" "$work/backend"
 store_typed_rooms
 store_ledger ledger ledger
 store_ledger ledger-postgres "$database" --prefix game
-for store in stores/go stores/js typed ledger; do
+store_arena
+for store in stores/go stores/js typed ledger arena; do
   mkdir -p "backups/$store"
   "$T" store copy --store $store --to "backups/$store" >/dev/null
 done
@@ -265,10 +283,11 @@ back_up_deployment
 
 # facts.json has what the release itself reports. Nodes keep room names only in memory.
 jq -n --argjson routes "$(get routes)" --argjson resting "$(get 'rooms?status=resting')" \
-  --arg ann "$ann" --arg zoe "$zoe" --arg anonymous "$anonymous" --arg key "$("$T" key status | grep -Ewom1 '[0-9a-f]{16}')" \
+  --arg ann "$ann" --arg zoe "$zoe" --arg anonymous "$anonymous" --arg match "$match" \
+  --arg key "$("$T" key status | grep -Ewom1 '[0-9a-f]{16}')" \
   --argjson apps "$(get apps)" --argjson rooms "$(get rooms | sed -E 's/"epoch": ?([0-9]+)/"epoch":"\1"/g')" '{
     time: (now | todate), key: $key, tokens: [$ann, $zoe, $anonymous], routes: $routes.routes, apps: $apps.apps,
-    resting: [$resting.rooms[] | del(.name)],
+    match: $match, resting: [$resting.rooms[] | del(.name)],
     rooms: [$rooms.rooms[] | {appId, epoch, room, backend, backendName, tainted: .taintedBackendName}]
   }' >facts.json
 stop
