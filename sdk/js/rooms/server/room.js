@@ -131,12 +131,10 @@ export class RoomEvent {
   /**
    * Sends the event to all users, together with the running function's changes.
    * @param {Data} data
-   * @param {string} [user] deprecated: use `sendTo`, which does not broadcast if the user is undefined
    */
-  send(data, user) {
-    const run = runOf(this);
-    if (user === undefined && arguments.length > 1) run.warn("send", "send(data, undefined) goes to all users; use sendTo(user, data) for one user, or send(data) for all");
-    run.emit(this, data, user);
+  send(data) {
+    if (arguments.length > 1) throw new TypeError("send(data) goes to all users, and takes no recipient; use sendTo(user, data)");
+    runOf(this).emit(this, data, undefined);
   }
 
   /**

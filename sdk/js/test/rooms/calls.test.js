@@ -20,7 +20,7 @@ class Table extends Room {
   deal = call(v.object({ to: v.string(), card: v.string() }), ({ to, card }) => void (this.state.hands[to] = card));
   note = call(z.any(), (note) => void this.state.notes.push(note));
   echo = call(z.any(), (input) => input);
-  say = call(z.object({ text: z.string(), to: z.string().optional() }), ({ text, to }) => this.said.send(text, to));
+  say = call(z.object({ text: z.string(), to: z.string().optional() }), ({ text, to }) => to ? this.said.sendTo(to, text) : this.said.send(text));
   /** Changes all that a function can change, and then ends as it is told. */
   changeAll = call(z.string(), (end) => {
     this.state.count = -1;

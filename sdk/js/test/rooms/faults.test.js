@@ -75,19 +75,22 @@ test("onError gets each exception with its room, function and user, and cannot h
   assert.ok(reports.includes("TypeError table:1 table.migrate "), String(reports));
 });
 
-test("sendTo never broadcasts, and send warns once about an undefined user", async (t) => {
-  const warnings = [], log = { info() {}, warn: (line) => line.includes("sendTo") && warnings.push(line), error() {} }, heard = [];
-  const game = await start(t, { table: Table }, { allowFailures: true, log }), [ann, bob] = ["ann", "bob"].map((user) => game.as(user).table());
+test("an event for one user is never broadcast", async (t) => {
+  const heard = [];
+  const game = await start(t, { table: Table }, { allowFailures: true }), [ann, bob] = ["ann", "bob"].map((user) => game.as(user).table());
   bob.on("said", (text) => heard.push(text));
   await bob.joined;
   for (const user of [undefined, null, "", 1]) {
     await assert.rejects(ann.whisper(user), { outcome: "failed" });
     assert.match(game.failures.pop().message, /missing recipient/);
   }
-  await Promise.all([ann.whisper("ann"), ann.whisper("offline"), ann.whisper("bob"), ann.shout(), ann.say("ann")]);
-  assert.deepEqual([heard, warnings], [["psst", "hey"], []]);
-  await Promise.all([ann.say(), ann.say()]);
-  assert.deepEqual([heard.slice(2), warnings.length], [["hello", "hello"], 1]);
+  for (const user of [undefined, "bob"]) {
+    await assert.rejects(ann.say(user), { outcome: "failed" });
+    assert.match(game.failures.pop().message, /use sendTo\(user, data\)/);
+  }
+  await Promise.all([ann.whisper("ann"), ann.whisper("offline"), ann.whisper("bob"), ann.shout()]);
+  await until(() => heard.includes("hey"));
+  assert.deepEqual(heard, ["psst", "hey"]);
 });
 
 test("a client's path through a number reaches no prototype, however it is spelled", async (t) => {

@@ -99,9 +99,8 @@ export declare class RoomEvent<Data> {
     /**
      * Sends the event to all users, together with the running function's changes.
      * @param {Data} data
-     * @param {string} [user] deprecated: use `sendTo`, which does not broadcast if the user is undefined
      */
-    send(data: Data, user?: string): void;
+    send(data: Data): void;
     /**
      * Sends the event to one user, together with the running function's changes. It throws if `user` is not a user ID, such as undefined
      * or "". A user who is offline misses the event.
