@@ -150,6 +150,11 @@ function load(kind, room, settings) {
 
   const host = new Host(kind, room, id, settings), { record, instance, simulation } = host;
   room.data = { host };
+  const [missing] = record.doubtfulFields;
+  if (missing && !record.isMigrated) {
+    settings.reporter.warn(kind.name, "shape", `room ${JSON.stringify(room.name)} lacks ${missing}, and was saved without a record of its ` +
+      "nested fields; unless the game has deleted that field, raise the class's version and add it in migrate");
+  }
   room.skipCommitWhen((_, data) => data[0] === PACKET || needsNoCommit(host, data));
   host.tasks.resume();
   if (!kind.tickEvery) return;

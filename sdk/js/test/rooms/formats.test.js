@@ -33,11 +33,14 @@ async function restore(t) {
   return game;
 }
 
-test("the golden room is saved again with the same bytes", () => {
+/** Returns a golden room's bytes with the shape that it lacks. */
+const withShape = (saved, shape) => saved.replace(',"online":', `,"shape":${JSON.stringify(shape)},"online":`);
+
+test("the golden room is saved again with the same bytes and its shape", () => {
   const { bag } = handlersOf({ bag: Bag }).kinds, saved = JSON.stringify(golden);
   const copy = { name: "bag:a", epoch: 0n, saved: Buffer.from(saved), alarm: FIRST_DUE, track: (_, action) => action(), skipCommitWhen() {} };
   bag.load(copy);
-  assert.equal(bag.save(copy), saved);
+  assert.equal(bag.save(copy), withShape(saved, { coins: "number", ended: "list" }));
 });
 
 test("each task of the golden room ends once, and the room keeps its alarm", async (t) => {
@@ -86,7 +89,7 @@ test("the golden room of format 3 is saved again with the same bytes, and admits
   const { arena } = handlersOf({ arena: Arena }).kinds;
   const copy = { name: "arena:a", epoch: 0n, saved: Buffer.from(saved), signal: new AbortController().signal, track: (_, action) => action(), skipCommitWhen() {} };
   arena.load(copy);
-  assert.equal(arena.save(copy), saved);
+  assert.equal(arena.save(copy), withShape(saved, { ticks: "number", ships: {} }));
 
   const game = await start(t, { arena: { save: () => saved } });
   await game.app.do("arena:a", (room) => room.release());

@@ -74,7 +74,7 @@ test("a task's work begins after the commit, streams events while the room serve
   finish("text");
   await game.awaitTasks();
   assert.deepEqual([words, ann.state.results, attempts.map((each) => each.id)], [["once 0"], ["text"], [id]]);
-  assert.deepEqual(Object.keys(await game.stored("desk")), ["typedRoom", "version", "life", "phase", "state", "fields", "online", "replies"]);
+  assert.deepEqual(Object.keys(await game.stored("desk")), ["typedRoom", "version", "life", "phase", "state", "fields", "shape", "online", "replies"]);
   assert.equal((await game.stored("desk")).typedRoom, 1);
 });
 

@@ -34,6 +34,8 @@ export class Kind {
 
     const sample = construct(Class, "");
     checkMembers(Class.name, sample);
+    /** The initial state of the room with an empty ID, as of the backend's start. @type {unknown} */
+    this.sampleState = sample.state ?? {};
     this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
     this.clients = new ClientVersions(this.version, Reflect.get(Class, "oldestClient"));
     this.realtime = sample instanceof RealtimeRoom ? new RealtimeSettings(Class.name, sample) : undefined;
@@ -61,6 +63,11 @@ export class Kind {
     const kind = this.#all.get(Class);
     if (!kind) throw new TypeError(`the class ${Class?.name} is no kind of this backend; add it to the rooms`);
     return nameOf(kind, id);
+  }
+
+  /** Constructs the class, and returns only its state. @param {string} id @returns {unknown} */
+  initialState(id) {
+    return construct(this.#Class, id).state ?? {};
   }
 
   /** @param {string} id @param {RoomContext} context */

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { isRecord } from "../../shared/json.js";
 import { seal } from "../state/seal.js";
 import { IncrementalJSON } from "./incremental-json.js";
+import { ShapeChange, shapeOf, shapeOfFields } from "./shape.js";
 import { RateLimits } from "../calls/rate-limits.js";
 import { Receipts } from "../calls/receipts.js";
 import { Replies } from "../calls/replies.js";
@@ -14,6 +15,7 @@ import { isolatedCopy } from "../host/run.js";
 /** @import { SavedRateLimits } from "../calls/rate-limits.js" */
 /** @import { SavedReceipts } from "../calls/receipts.js" */
 /** @import { SavedReplies } from "../calls/replies.js" */
+/** @import { Shape } from "./shape.js" */
 /** @import { SavedTask } from "../task.js" */
 
 /**
@@ -30,8 +32,8 @@ import { isolatedCopy } from "../host/run.js";
  * @property {string} life the room's incarnation: a random ID that distinguishes the room from deleted ones of the same name
  * @property {Phase} phase
  * @property {object} [state] a missing room has none
- * @property {string[]} fields the field names of the class's initial state. They distinguish a field that a later release adds from one
- *   that was deleted
+ * @property {string[]} fields the top-level field names of the class's initial state, which releases without `shape` need
+ * @property {Shape} [shape] in any format: the fields and types of the class's initial state. Releases up to 0.8.0 drop it
  * @property {readonly string[]} online
  * @property {SavedReplies} replies
  * @property {readonly SavedTask[]} [tasks] since format 2
@@ -53,11 +55,14 @@ const ADVICE = {
 /** A room has the oldest format that holds its content, so that an older release either loads it whole or rejects it. */
 const PLAIN_FORMAT = 1, TASKS_FORMAT = 2, FORMAT = 3;
 const START = Buffer.from('{"typedRoom":');
+/** The kinds whose initial states have proved to have one shape, so that an added field needs no further samples. @type {WeakSet<Kind>} */
+const steadyKinds = new WeakSet();
 
 /** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
 export class RoomRecord {
   #version;
   #fields;
+  #shape;
   #json;
 
   /**
@@ -70,6 +75,7 @@ export class RoomRecord {
     this.#version = kind.version;
     this.#json = kind.isIncremental ? new IncrementalJSON() : undefined;
     this.#fields = isRecord(first) ? Object.keys(first) : [];
+    this.#shape = shapeOf(firstState); // the copy lacks the fields that start as undefined
 
     const life = randomBytes(6).toString("base64url");
     /** @type {Saved} */
@@ -81,7 +87,10 @@ export class RoomRecord {
     this.isMigrated = saved.version !== kind.version;
     /** @type {Phase} */
     this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
-    this.state = seal(saved.state ? withNewFields(migrate(saved, kind, object, attempt), first, saved.fields) : first);
+    const state = saved.state ? migrate(saved, kind, object, attempt) : first;
+    /** The paths of the initial fields that the state lacks, perhaps because they were added before its shape was recorded. */
+    this.doubtfulFields = saved.state ? attempt("constructor", () => this.#adapt(state, saved, first, kind, object.id)) : [];
+    this.state = seal(state);
     /** @type {readonly string[]} */
     this.online = Object.freeze(saved.online);
     this.replies = new Replies(saved.replies);
@@ -101,10 +110,28 @@ export class RoomRecord {
     const serverCalls = this.receipts.save(), typedRoom = admitted ? FORMAT : tasks.length || serverCalls ? TASKS_FORMAT : PLAIN_FORMAT;
     /** @type {Saved} */
     const saved = {
-      typedRoom, version: this.#version, life, phase, state, fields: this.#fields, online, replies: this.replies.save(online),
+      typedRoom, version: this.#version, life, phase, state, fields: this.#fields, shape: this.#shape, online, replies: this.replies.save(online),
       ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(), admitted, region, inputs,
     };
     return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);
+  }
+
+  /**
+   * Fills the class's new fields into a loaded state, and returns the doubtful ones. It throws if the state needs a migration that it lacks.
+   * @param {unknown} state @param {Saved} saved @param {unknown} first @param {Kind} kind @param {string} id
+   */
+  #adapt(state, { shape, fields }, first, kind, id) {
+    const change = new ShapeChange(state, shape ?? shapeOfFields(fields), this.#shape, first);
+    if (change.conflict && !this.isMigrated || change.added.length && !steadyKinds.has(kind)) {
+      const isSteady = change.confirm(state, () => kind.initialState(id));
+      if (isSteady) steadyKinds.add(kind);
+    }
+    if (change.conflict && !this.isMigrated) {
+      throw new Error(`the saved ${kind.name} does not fit its class: ${change.conflict}; ` +
+        `set version = ${kind.version + 1}, and convert the state in migrate(saved, version)`);
+    }
+    change.fill();
+    return change.doubtful;
   }
 }
 
@@ -129,14 +156,4 @@ function migrate({ state, version }, kind, object, attempt) {
     if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
     return isolatedCopy(migrated, "state");
   });
-}
-
-/**
- * Returns the state with the fields that the class has gained since the room was saved, which get their initial values.
- * @param {unknown} state @param {object} first @param {string[]} known
- */
-function withNewFields(state, first, known) {
-  if (!isRecord(state) || !isRecord(first)) return state;
-  const added = Object.entries(first).filter(([field]) => !known.includes(field) && !Object.hasOwn(state, field));
-  return { ...state, ...Object.fromEntries(added) };
 }

@@ -10,6 +10,8 @@ import type { CheckedDefinition } from "../task.js";
 export declare class Kind {
     #private;
     name: string;
+    /** The initial state of the room with an empty ID, as of the backend's start. @type {unknown} */
+    sampleState: unknown;
     version: number;
     clients: ClientVersions;
     realtime: RealtimeSettings | undefined;
@@ -30,6 +32,8 @@ export declare class Kind {
      * @param {RoomClass} Class @param {string} id
      */
     nameOfRoom(Class: RoomClass, id: string): string;
+    /** Constructs the class, and returns only its state. @param {string} id @returns {unknown} */
+    initialState(id: string): unknown;
     /** @param {string} id @param {RoomContext} context */
     instantiate(id: string, context: RoomContext): Instance;
 }

@@ -6,6 +6,7 @@ import type { SavedInputs } from "../realtime/inputs.js";
 import type { SavedRateLimits } from "../calls/rate-limits.js";
 import type { SavedReceipts } from "../calls/receipts.js";
 import type { SavedReplies } from "../calls/replies.js";
+import type { Shape } from "./shape.js";
 import type { SavedTask } from "../task.js";
 export type Phase = "missing" | "present" | "deleted";
 export type Saved = {
@@ -27,10 +28,13 @@ export type Saved = {
      */
     state?: object;
     /**
-     * the field names of the class's initial state. They distinguish a field that a later release adds from one
-     * that was deleted
+     * the top-level field names of the class's initial state, which releases without `shape` need
      */
     fields: string[];
+    /**
+     * in any format: the fields and types of the class's initial state. Releases up to 0.8.0 drop it
+     */
+    shape?: Shape;
     online: readonly string[];
     replies: SavedReplies;
     /**
@@ -70,6 +74,8 @@ export declare class RoomRecord {
     isMigrated: boolean;
     /** @type {Phase} */
     phase: Phase;
+    /** The paths of the initial fields that the state lacks, perhaps because they were added before its shape was recorded. */
+    doubtfulFields: string[];
     state: object;
     /** @type {readonly string[]} */
     online: readonly string[];
