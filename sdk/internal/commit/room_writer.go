@@ -14,8 +14,8 @@ import (
 const (
 	storeTimeout = 10 * time.Second
 	// A load is abandoned if minOpenAttempts tries in a row fail while the store's checks pass, because the fault then affects only this room.
-	// While those checks fail too, the load keeps trying, up to maxOpenAttempts.
-	minOpenAttempts, maxOpenAttempts = 3, 30
+	// While those checks fail too, the load keeps trying, up to maxOpenAttempts, which outlasts a database failover.
+	minOpenAttempts, maxOpenAttempts = 3, 60
 )
 
 var errStoredMeanwhile = fmt.Errorf("another backend has stored the room while this one loaded it: %w", store.ErrFenced)

@@ -7,9 +7,9 @@ import { FencedError, assumeChecked, folderName, isStored, openStore } from "../
 
 /**
  * A load is abandoned if MIN_OPEN_ATTEMPTS tries in a row fail while the store's health checks pass, because the fault is then
- * specific to the room. While those checks fail, the load keeps trying, up to MAX_OPEN_ATTEMPTS.
+ * specific to the room. While those checks fail, the load keeps trying, up to MAX_OPEN_ATTEMPTS, which outlasts a database failover.
  */
-const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 30, OPEN_PAUSE_MS = 1000;
+const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 60, OPEN_PAUSE_MS = 1000;
 
 /** Makes a room's calls to the store, which open, commit and delete it, one write at a time. */
 export class RoomWriter {

@@ -23,13 +23,14 @@ export { CallError, Refusal, isRefusal };
  *   `trunkline dev`
  * @property {string} [secret] the app's secret. The default is APP_SECRET
  * @property {string} [app] the app's ID. The default is APP_ID, or else the ID that `connect` uses by default
- * @property {number} [timeout] the milliseconds for which a call is retried, 30,000 by default and at most 10 minutes
+ * @property {number} [timeout] the milliseconds for which a call is retried, 90,000 by default and at most 10 minutes
  * @property {AppAccess["tls"]} [tls] TLS options, such as `ca`
  */
 /** @typedef {{ room: string, method: string, args: unknown[], key?: string, region?: string }} Use */
 
 const DEV_URL = "http://localhost:8080";
-const DEFAULT_TIMEOUT_MS = 30_000;
+/** It outlasts a database failover, which takes up to 45 s, and the room's load after it. */
+const DEFAULT_TIMEOUT_MS = 90_000;
 /** A request is retried after this long, because a node or a connection may have died silently. Later ones get more time, for slow methods. */
 const ATTEMPT_MS = 10_000;
 const FIRST_PAUSE_MS = 100, MAX_PAUSE_MS = 2000;

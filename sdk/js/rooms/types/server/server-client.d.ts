@@ -20,7 +20,7 @@ export type ServerOptions = {
      */
     app?: string;
     /**
-     * the milliseconds for which a call is retried, 30,000 by default and at most 10 minutes
+     * the milliseconds for which a call is retried, 90,000 by default and at most 10 minutes
      */
     timeout?: number;
     /**
