@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { connectServer } from "../../rooms/server/server-client.js";
-import { Receipts } from "../../rooms/server/calls/receipts.js";
+import { MAX_KEYS, Receipts } from "../../rooms/server/calls/receipts.js";
 import { Room, call, refuse } from "../../rooms/server/rooms.js";
 import { until } from "../node.js";
 import { gatedBucket, start } from "../typed.js";
@@ -217,9 +217,59 @@ test("receipts expire by age and number, and calls without a key evict none", (t
   reload();
   assert.deepEqual([find({ key: "sorted" }), find({ client: "c", n: 5000 }), find({ client: "c", n: 9 })], ["mismatch", { value: 5000 }, { applied: true }]);
 
-  t.mock.timers.tick(601_000);
+  t.mock.timers.tick(7 * 86_400_000 - 1000);
   reload();
-  assert.deepEqual([find({ key: "sorted" }), find({ key: "1" }), receipts.save().clients], [undefined, {}, []]);
+  assert.deepEqual([find({ key: "sorted" }), receipts.save().clients], ["mismatch", []]);
+  t.mock.timers.tick(1000);
+  reload();
+  assert.deepEqual([find({ key: "sorted" }), find({ key: "1" })], [undefined, {}]);
   t.mock.timers.tick(30 * 86_400_000);
   assert.equal(receipts.save(), undefined);
+});
+
+test("a room that is full of this week's keys rejects a new one, and still answers duplicates and calls without a key", async (t) => {
+  const reported = [];
+  const game = await start(t, { bag: Bag }, { onError: (_, { room }) => reported.push(room) });
+  const credit = (key) => game.server.bag("shop", { key }).credit(1);
+  await credit("first");
+  await game.app.do("bag:shop", ({ data }) => {
+    for (let i = 2; i < MAX_KEYS; i++) data.host.record.receipts.add({ key: `${i}` }, "credit", [1], {});
+  });
+  assert.equal(await credit("last"), 2);
+  await game.crash();
+
+  await assert.rejects(credit("late"), { outcome: "failed", message: /spread keyed calls over more rooms/ });
+  assert.deepEqual(reported, ["bag:shop"]);
+  assert.deepEqual([await credit("first"), await game.server.bag("shop").credit(1)], [1, 3]);
+});
+
+test("a key's space is free again after a week", (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: 1e12 });
+  const receipts = new Receipts();
+  for (let i = 0; i < MAX_KEYS; i++) receipts.add({ key: `${i}` }, "m", [], {});
+  t.mock.timers.tick(7 * 86_400_000 - 1);
+  assert.equal(receipts.hasSpaceForKey(), false);
+  t.mock.timers.tick(1);
+  assert.equal(receipts.hasSpaceForKey(), true);
+});
+
+test("a room with a random initial state keeps the state that a server or another room has read", async (t) => {
+  class Team extends Room {
+    state = { code: randomUUID() };
+    code() { return this.state.code; }
+  }
+  class Clock extends Team {
+    state = { code: Date.now() };
+  }
+  let flips = 0;
+  class Coin extends Team {
+    state = { code: this.id && ++flips % 8 === 0 }; // two constructions in a row mostly agree
+  }
+  const game = await start(t, { team: Team, clock: Clock, coin: Coin });
+  for (const kind of ["team", "clock", "coin"]) {
+    const called = await game.server[kind]("called").code();
+    assert.deepEqual((await game.stored(`${kind}:called`))?.state, { code: called }, kind);
+    const asked = await (await game.app.request(`${kind}:asked`, '?ask=["code"]')).json();
+    assert.deepEqual((await game.stored(`${kind}:asked`))?.state, { code: asked.value }, kind);
+  }
 });

@@ -17,8 +17,13 @@ import { isRecord } from "../../shared/json.js";
 /** @typedef {{ client: string, expires: number, settled: number, receipts: NumberReceipt[] }} ClientReceipts */
 /** @typedef {{ keys: KeyReceipt[], clients: ClientReceipts[] }} SavedReceipts */
 
-const MAX_KEYS = 4096, KEEP_KEY_MS = 30 * 86_400_000;
-/** A key this young stays even beyond MAX_KEYS, because its client may still be retrying. */
+/** Every key stays for MIN_KEY_AGE_MS, because payment providers retry for days. The newest LASTING_KEYS stay for MAX_KEY_AGE_MS. */
+const MIN_KEY_AGE_MS = 7 * 86_400_000;
+const MAX_KEY_AGE_MS = 30 * 86_400_000;
+const LASTING_KEYS = 4096;
+/** A room takes no further keys, because its commits write them all. */
+export const MAX_KEYS = 16_384;
+/** The longest time for which a client retries a call. */
 export const RETRY_WINDOW_MS = 600_000;
 /** How long a client's receipts outlast its retries, for requests that are still in transit. */
 const GRACE_MS = 60_000;
@@ -46,6 +51,8 @@ export class Receipts {
   /** The receipts with a result or a detail, oldest first, and its size. @type {Map<KeyReceipt | NumberReceipt, number>} */
   #sizes = new Map();
   #size = 0;
+  /** The keys as `save` has last returned them, until they change. @type {KeyReceipt[] | undefined} */
+  #savedKeys;
 
   /** @param {SavedReceipts} [saved] */
   constructor({ keys, clients } = { keys: [], clients: [] }) {
@@ -67,12 +74,18 @@ export class Receipts {
     return known && n <= known.settled ? { applied: true } : known?.receipts.find(([number]) => number === n)?.[1];
   }
 
+  /** Reports whether another key can be added, after it has dropped the expired ones. */
+  hasSpaceForKey() {
+    this.#expireKeys();
+    return this.#keys.size < MAX_KEYS;
+  }
+
   /** @param {CallIdentity} identity @param {string} method @param {unknown[]} args as they arrived @param {Outcome} outcome */
   add({ key, client = "", n = 0, settled = 0, within = 0 }, method, args, outcome) {
     if (key !== undefined) {
       /** @type {KeyReceipt} */
       const receipt = [hash([method, key], 12), outcome, hash(args, 6), Math.ceil(Date.now() / 1000)];
-      this.#keys.set(receipt[0], receipt);
+      this.#setKey(receipt);
       return this.#count(receipt);
     }
 
@@ -90,17 +103,31 @@ export class Receipts {
   /** Drops the expired receipts, and returns the others, or undefined if none is left. The result never changes. @returns {SavedReceipts | undefined} */
   save() {
     const now = Date.now();
-    for (const [key, receipt] of this.#keys) {
-      if (now - receipt[3] * 1000 < (this.#keys.size > MAX_KEYS ? RETRY_WINDOW_MS : KEEP_KEY_MS)) break;
-      this.#keys.delete(key);
-      this.#uncount(receipt);
-    }
+    this.#expireKeys();
     for (const { client, expires, receipts } of this.#clients.values()) {
       if (expires > now) continue;
       this.#clients.delete(client);
       for (const receipt of receipts) this.#uncount(receipt);
     }
-    return this.#keys.size || this.#clients.size ? { keys: [...this.#keys.values()], clients: [...this.#clients.values()].map(copyOf) } : undefined;
+    if (!this.#keys.size && !this.#clients.size) return undefined;
+    this.#savedKeys ??= [...this.#keys.values()];
+    return { keys: this.#savedKeys, clients: [...this.#clients.values()].map(copyOf) };
+  }
+
+  #expireKeys() {
+    for (const [key, receipt] of this.#keys) {
+      const maxAge = this.#keys.size > LASTING_KEYS ? MIN_KEY_AGE_MS : MAX_KEY_AGE_MS;
+      if (Date.now() - receipt[3] * 1000 < maxAge) break;
+      this.#keys.delete(key);
+      this.#savedKeys = undefined;
+      this.#uncount(receipt);
+    }
+  }
+
+  /** @param {KeyReceipt} receipt */
+  #setKey(receipt) {
+    this.#keys.set(receipt[0], receipt);
+    this.#savedKeys = undefined;
   }
 
   /** @param {KeyReceipt | NumberReceipt} receipt */
@@ -116,7 +143,7 @@ export class Receipts {
       /** @type {Kept} */
       const brief = oldest[1].refused ? { refused: oldest[1].refused } : { applied: true };
       if (oldest.length === 2) oldest[1] = brief;
-      else this.#keys.set(oldest[0], [oldest[0], brief, oldest[2], oldest[3]]); // `save` has shared the old one
+      else this.#setKey([oldest[0], brief, oldest[2], oldest[3]]); // `save` has shared the old one
       this.#uncount(oldest);
     }
   }

@@ -3,6 +3,8 @@
 // It does not use the SDK's Idempotency-Key, which an exception or an older release's 400 would consume.
 
 import { checkJSON, copyJSON, isRecord } from "../../shared/json.js";
+import { storeIfRandom } from "./first-incarnation.js";
+import { MAX_KEYS } from "./receipts.js";
 import { MAX_KEY } from "../options.js";
 import { FunctionError, messageOf } from "../host/reporter.js";
 import { isThenable } from "../host/timeout.js";
@@ -19,7 +21,7 @@ import { isThenable } from "../host/timeout.js";
  */
 
 /** An error status keeps the request from putting a new room into the store. */
-const STATUSES = { invalid: 400, mismatch: 422, unknown: 409, failed: 500, deleting: 503 }, STATUS_OF_ABSENCE = 422;
+const STATUSES = { invalid: 400, mismatch: 422, unknown: 409, failed: 500, deleting: 503, full: 507 }, STATUS_OF_ABSENCE = 422;
 
 /** @param {Request} request */
 export const isServerCall = (request) => request.method === "POST" && new URL(request.url).pathname === "/call";
@@ -44,6 +46,15 @@ export async function runServerCall(host, call) {
 
   // An outcome without a receipt does not bind an earlier attempt, which may still be in transit.
   const unknown = (/** @type {string} */ how) => fail("unknown", `${how}, but an earlier attempt got no response and may still run`);
+  if (call.key !== undefined && !record.receipts.hasSpaceForKey()) {
+    const problem = `the room has ${MAX_KEYS} keys from the last week, and takes no new one until the oldest expires; ` +
+      "spread keyed calls over more rooms, or omit the key where your own code never repeats the call";
+    const { kind, room, settings: { reporter } } = host;
+    reporter.warn(kind.name, "keys", `room ${JSON.stringify(room.name)} rejects calls: ${problem}`);
+    reporter.notify(new Error(problem), { room: room.name, function: kind.name, user: undefined });
+    return unknownFor ? unknown(problem) : fail("full", problem);
+  }
+
   let hasRun = false, isAsync = false;
   const action = () => {
     hasRun = true;
@@ -60,6 +71,7 @@ export async function runServerCall(host, call) {
     const needsReceipt = host.effects > effects || isAsync || call.key !== undefined || unknownFor > 0;
     if (needsReceipt) record.receipts.add(call, method, args, outcome);
     host.isUsed = isUsed || needsReceipt; // a read does not create a room
+    storeIfRandom(host);
     await presence.admitWaiting();
     return { status: 200, reply: outcome };
   } catch (error) {

@@ -3,6 +3,7 @@
 
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { Refusal } from "../../shared/errors.js";
+import { storeIfRandom } from "../calls/first-incarnation.js";
 import { inspect, isInspection } from "./inspector.js";
 import { decodeUse } from "./posts.js";
 /** @import { Outcome } from "../../shared/protocol.js" */
@@ -38,6 +39,7 @@ export async function answer(host, request, snapshot) {
 
   const action = () => host.instance.method(use.method)(...use.args);
   const outcome = await host.runIfPresent({ name: use.method, action, returns: true, access: "read", snapshot, depth: depthOf(request) + 1 });
+  if (!outcome.refused) storeIfRandom(host);
   return Response.json(outcome, { status: outcome.refused ? STATUS_OF_REFUSAL : 200 });
 }
 

@@ -27,7 +27,9 @@ export type SavedReceipts = {
     keys: KeyReceipt[];
     clients: ClientReceipts[];
 };
-/** A key this young stays even beyond MAX_KEYS, because its client may still be retrying. */
+/** A room takes no further keys, because its commits write them all. */
+export declare const MAX_KEYS = 16384;
+/** The longest time for which a client retries a call. */
 export declare const RETRY_WINDOW_MS = 600000;
 /**
  * The outcomes of servers' calls, which are saved with the state so that a retry gets the first outcome. Calls without a key are tracked
@@ -42,6 +44,8 @@ export declare class Receipts {
      * @param {CallIdentity} identity @param {string} method @param {unknown[]} args @returns {Kept | "mismatch" | undefined}
      */
     find({ key, client, n }: CallIdentity, method: string, args: unknown[]): Kept | "mismatch" | undefined;
+    /** Reports whether another key can be added, after it has dropped the expired ones. */
+    hasSpaceForKey(): boolean;
     /** @param {CallIdentity} identity @param {string} method @param {unknown[]} args as they arrived @param {Outcome} outcome */
     add({ key, client, n, settled, within }: CallIdentity, method: string, args: unknown[], outcome: Outcome): void;
     /** Drops the expired receipts, and returns the others, or undefined if none is left. The result never changes. @returns {SavedReceipts | undefined} */

@@ -26,6 +26,7 @@ declare const STATUSES: {
     unknown: number;
     failed: number;
     deleting: number;
+    full: number;
 };
 /** @param {Request} request */
 export declare const isServerCall: (request: Request) => boolean;
