@@ -52,6 +52,9 @@ func (s *Server) authorize(r *http.Request) (*http.Request, error) {
 			"the Host header must be localhost or a loopback address, because the node has no admin token")
 	case isPlainHealthCheck(r), s.publicRoutes[route]:
 		return r, nil
+	case route == routeMetrics && s.localToken != nil:
+		// Prometheus runs under another account, and the metrics grant nothing. The port is on loopback.
+		return r, nil
 	}
 
 	caller, err := s.authenticate(r)
@@ -91,6 +94,9 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	if token != "" && (secretsEqual(bearer, token) || secretsEqual(wire.Secret(usertext.Trim(string(bearer))), token)) {
 		return Caller{}, nil
 	}
+	if s.localToken != nil && s.localToken.Accepts(r, string(bearer)) {
+		return Caller{}, nil
+	}
 	if caller, ok := s.callerBySecret(bearer); ok {
 		return caller, nil
 	}
@@ -104,8 +110,12 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	if strings.Contains(string(bearer), "."+sharePrefix) {
 		return Caller{}, errShareEnded
 	}
+	if s.localToken != nil {
+		return Caller{}, unauthorized.Errorf("missing or invalid admin token; run trunkline as the node's user or with sudo, "+
+			"send the token in %s as a bearer token, or log a browser in with 'trunkline console'", s.localToken.Path)
+	}
 	if token == "" && r.Header.Get(headerNeedsLogin) == "" {
-		return Caller{}, nil // the server listens only on loopback or on a socket
+		return Caller{}, nil // a development node, or a socket
 	}
 	return Caller{}, unauthorized.Errorf(
 		"missing or invalid admin token; use --admin-token-file, send a bearer token, or log a browser in with 'trunkline console'")

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/internal/system/localtoken"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -31,8 +32,9 @@ type Client struct {
 	onSocket bool
 }
 
-// NewClient returns a client for the admin API at base, which is a URL, HOST:PORT or unix:PATH. The token may be empty. If
-// transport is nil, the client uses [http.DefaultTransport]. A client for a Unix socket ignores transport.
+// NewClient returns a client for the admin API at base, which is a URL, HOST:PORT or unix:PATH. Without a token, it can use
+// a node on loopback whose data directory this account can read. If transport is nil, the client uses [http.DefaultTransport]. A client for
+// a Unix socket ignores transport.
 func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Client, error) {
 	if path, ok := strings.CutPrefix(base, SocketPrefix); ok && strings.Trim(path, "0123456789") != "" { // unix:7180 is HOST:PORT
 		u := &url.URL{Scheme: "http", Host: "localhost:7180"} // where `trunkline console` serves the links
@@ -49,7 +51,7 @@ func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Cl
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, fmt.Errorf("invalid admin URL %q: use http://HOST:PORT, with an IPv6 address in brackets", base)
 	}
-	return &Client{base: u, token: token, http: &http.Client{Transport: transport}, addr: u.String()}, nil
+	return &Client{base: u, token: token, http: &http.Client{Transport: localtoken.Transport{Base: transport}}, addr: u.String()}, nil
 }
 
 // ForNode returns a copy of c whose read requests are forwarded to the named node. An empty name disables forwarding.

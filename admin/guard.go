@@ -3,6 +3,7 @@ package admin
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -22,6 +23,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	authorized, err := s.authorize(r)
 	if err != nil {
+		s.challenge(w, r)
 		s.writeError(w, r, err)
 		return
 	}
@@ -33,6 +35,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	authorized.Body = http.MaxBytesReader(w, r.Body, limit)
 	s.mux.ServeHTTP(w, authorized)
+}
+
+// challenge tells a rejected client where the node's own token is. It reads the body, because closing the connection during an upload
+// would hide the response.
+func (s *Server) challenge(w http.ResponseWriter, r *http.Request) {
+	if s.localToken != nil {
+		s.localToken.Challenge(w.Header())
+		_, _ = io.CopyN(io.Discard, r.Body, MaxInspectBytes)
+	}
 }
 
 // protectConn keeps the port from closing an authenticated request's connection to make room for a new one, until release is called. At
@@ -72,9 +83,10 @@ func (s *Server) recoverPanic(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// isPlainHealthCheck reports whether r is a GET of /livez, or of /readyz without a query. These reveal no details, and need no token.
+// isPlainHealthCheck reports whether r reads /livez, or /readyz without a query. These reveal no details, and need no token.
 func isPlainHealthCheck(r *http.Request) bool {
-	return r.Method == http.MethodGet && (r.URL.Path == "/livez" || r.URL.Path == "/readyz" && r.URL.RawQuery == "")
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return isRead && (r.URL.Path == "/livez" || r.URL.Path == "/readyz" && r.URL.RawQuery == "")
 }
 
 func bearerToken(r *http.Request) wire.Secret {

@@ -20,6 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin/internal/profiles"
 	"github.com/trunkline-edge/trunkline/internal/limits/connlimit"
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/system/localtoken"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -44,6 +45,9 @@ type Config struct {
 	MetricsListeners []net.Listener
 	// Token is the admin token, which operators send as a bearer token. If it is empty, all Listeners must be on loopback or Unix sockets.
 	Token wire.Secret
+	// TokenDir is the directory to which New writes a token of its own if Token is empty. If both are empty, every program on the machine
+	// is an operator. A Unix socket needs neither, because its file mode restricts access.
+	TokenDir string
 	// NodeID is the name of this node. The server forwards a read request if the ?node= parameter names a different node.
 	NodeID string
 	// Pprof enables Go's profiling endpoints under /debug/pprof/.
@@ -106,6 +110,7 @@ func checkToken(token wire.Secret) error {
 type Server struct {
 	cfg            Config
 	token          atomic.Pointer[wire.Secret]
+	localToken     *localtoken.Token // nil unless New has written one
 	crossOrigin    http.CrossOriginProtection
 	mux            http.ServeMux
 	forwardableMux http.ServeMux
@@ -125,6 +130,12 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, publicRoutes: make(map[string]bool), registry: newRegistry(cfg.Version, cfg.Collect)}
 	s.token.Store(&cfg.Token)
 	s.streams.isListed = cfg.IsListed
+	if cfg.Token == "" && cfg.TokenDir != "" {
+		var err error
+		if s.localToken, err = localtoken.Create(cfg.TokenDir); err != nil {
+			return nil, fmt.Errorf("create the admin token: %w", err)
+		}
+	}
 	s.addRoutes()
 	return s, nil
 }
@@ -194,12 +205,15 @@ func (s *Server) handlePublic(route string, handler http.HandlerFunc) {
 	s.handle(route, handler)
 }
 
-const routeForwardable = "GET /v1/"
+const (
+	routeForwardable = "GET /v1/"
+	routeMetrics     = "GET /metrics"
+)
 
 func (s *Server) addRoutes() {
 	s.addConsoleRoutes()
 	s.handle("GET /livez", plainTextHandler(http.StatusOK, "ok"))
-	s.handle("GET /metrics", s.metricsHandler().ServeHTTP)
+	s.handle(routeMetrics, s.metricsHandler().ServeHTTP)
 	s.handle("GET /v1/snapshot", s.serveSnapshot)
 	s.handle(routeForwardable, s.serveOrForward)
 	s.handle("GET /readyz", s.serveOrForward)

@@ -26,6 +26,11 @@ func (n *node) initAdmin() (err error) {
 		}
 	}
 
+	var tokenDir string
+	if _, onSocket := s.adminSocket(); !onSocket && n.dev == nil {
+		tokenDir = s.DataDir
+	}
+
 	parts := adminapi.Node{
 		Started: n.started, MaxVoters: s.MaxVoters, Cluster: n.cluster, Apps: s.appPolicy(n.cluster.Table()), History: n.history, Locations: s.locations,
 		DevApp: wire.AppIDOf(DevSecret), Status: n.status, CheckCluster: n.checkClusterReady, Leave: n.leaveCluster,
@@ -34,7 +39,8 @@ func (n *node) initAdmin() (err error) {
 	n.hooks.ConfigureAdmin(&parts)
 
 	n.api, err = adminapi.New(parts, admin.Config{
-		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof,
+		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), TokenDir: tokenDir,
+		NodeID: s.NodeID, Pprof: s.Pprof,
 		Version: n.proc.Version, Log: n.log, Checks: n.readinessChecks, Collect: n.collectMetrics, ClientURL: n.playgroundURL,
 	})
 	return err

@@ -113,7 +113,7 @@ type Config struct {
 	StoreScan      string   `help:"Stores that the cluster scans for alarms and unsent posts when it first sees or adopts them, or is restored: all, only directories, or none. Should be the same on every node." enum:"on,local,off" placeholder:"MODE" default:"on" dev:"local" group:"Operating"`
 	Usage          string   `help:"Recording of usage and events for the console, 'trunkline usage' and webhooks." enum:"on,off" placeholder:"MODE" default:"on" group:"Operating"`
 	UsageSize      Size     `help:"Maximum size of the file with the cluster's usage and events, at least 8MiB. Should be the same on every node." placeholder:"SIZE" default:"512MiB" group:"Operating"`
-	AdminTokenFile string   `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`
+	AdminTokenFile string   `help:"File (mode 0600) with the bearer token required by the admin API. Default: 'trunkline serve' writes a new one to admin-token in --data-dir on every start." placeholder:"FILE" group:"Operating"`
 	Pprof          bool     `help:"Whether to serve Go profiles at /debug/pprof/ on the admin port." group:"Operating"`
 	LogFormat      string   `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`
 	LogLevel       string   `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" dev:"warn" group:"Operating"`

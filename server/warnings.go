@@ -45,10 +45,6 @@ func describeIgnored(flags []ignoredFlag, given []string) (warnings []string) {
 // that the operator has set. The caller must validate s with [Config.Check].
 func (s *Config) Warnings(given []string) []string {
 	warnings := describeIgnored(append(s.ignoredFlags(), ignoredFlag{"quic", s.QUIC && s.TLS == "off", "with --tls off"}), given)
-	if _, onSocket := s.adminSocket(); !onSocket && s.AdminTokenFile == "" {
-		warnings = append(warnings, "the admin port has no token, so every user of this machine can take an invite or a snapshot; "+
-			"set --admin-token-file, or --admin-addr unix:/run/trunkline/admin.sock")
-	}
 	_, servers, _ := s.parseDNSFlags() // validated by Check
 	for _, ns := range servers {
 		warnings = append(warnings, s.describePrivate("--dns-ns", ns.Addrs...)...)

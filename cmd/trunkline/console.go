@@ -91,7 +91,7 @@ func (c *consoleCommand) createCode(ctx context.Context, w *cli, client *admin.C
 	case secret != "" && (rejected || ignored):
 		return code, fmt.Errorf("create login link: %w", file.errNoApp())
 	case rejected:
-		return code, errors.New("create login link: missing or invalid admin token; use --admin-token-file, or --app-secret-file for one app")
+		return code, errors.New("create login link: missing or invalid admin token; use sudo or --admin-token-file, or --app-secret-file for one app")
 	}
 	return code, err
 }

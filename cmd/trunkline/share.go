@@ -37,9 +37,6 @@ func (c *appShareCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 			writeRow(w.stderr, "For other machines, replace the link's host with the admin address of any node.")
 		}
 	}
-	if viewer, err := client.WithToken("").Viewer(ctx); err == nil && viewer.Role == admin.RoleOperator && !client.OnSocket() {
-		writeRow(w.stderr, "warning: the node has no admin token, so its admin port shows everything without a link; start it with --admin-token-file")
-	}
 
 	return c.print(w, link, func(t io.Writer) { writeRow(t, link.URL) })
 }

@@ -23,7 +23,7 @@ func TestIgnoredAndUnsafeSettingsCauseWarnings(t *testing.T) {
 		"--acme-server https://ca.example": "--acme-server is ignored",
 		"--dns-addr :5353":                 "--dns-addr is ignored",
 		"--usage off --usage-size 1GiB":    "--usage-size is ignored",
-		"--admin-token-file=":              "set --admin-token-file",
+		"--admin-token-file=":              "",
 		"--usage off --otlp-events --otlp-endpoint http://127.0.0.1:1": "--otlp-events is ignored",
 		"--dns-zone play.example.com --dns-ns ns1=10.0.0.1":            "set --dns-ns",
 		"--dns-zone play.internal --dns-ns ns1=10.0.0.1":               "",
@@ -40,7 +40,7 @@ func TestNodeLogsItsWarnings(t *testing.T) {
 	t.Parallel()
 	config := writeFile(t, "c.yaml", "usage: 'off'\nusage-size: 1GiB\nregion: EU\n", 0o600)
 	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--config", config, "--dns-zone", "play.example.com", "--dns-addr", ":0")
-	for _, want := range []string{"--usage-size is ignored", "set --admin-token-file", "set --public-addr"} {
+	for _, want := range []string{"--usage-size is ignored", "set --public-addr"} {
 		a.err.await(t, want)
 	}
 	if err := os.WriteFile(config, []byte("usage: 'off'\nusage-size: 1GiB\nregion: EU\nhold: 20s\nlog-level: debug\n"), 0o600); err != nil {

@@ -59,7 +59,7 @@ func TestLiveStreamShowsTheWholeCluster(t *testing.T) {
 	t.Parallel()
 	nodes, app := harness.NewCluster(t, 2, harness.NewServe, "--region", "eu").Start(), harness.NewApp("game")
 	first, second := nodes[0], nodes[1]
-	operator := &http.Client{Transport: first.HTTPClient().Transport}
+	operator := first.OperatorClient()
 	backend := app.StartBackend(t, sdk.Handlers{}, first.Tunnel)
 	app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + second.Client}, Room: "The lobby", Token: app.IssueToken(t, second, "ann")})
 	hasSession := func(live admin.Live) bool {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/fake/fakenet"
+	"github.com/trunkline-edge/trunkline/internal/system/localtoken"
 	"github.com/trunkline-edge/trunkline/internal/system/subprocess"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
@@ -182,6 +183,11 @@ func (n *Node) HTTPClient() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: n.Host.Dial, DisableKeepAlives: true, ResponseHeaderTimeout: 12 * time.Second}}
 }
 
+// OperatorClient is like HTTPClient, but authenticates at the admin port as the node's own account.
+func (n *Node) OperatorClient() *http.Client {
+	return &http.Client{Transport: localtoken.Transport{Base: n.HTTPClient().Transport}}
+}
+
 var loopback = &http.Transport{
 	DialContext: fakenet.Dialer(0).DialContext, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Second, ResponseHeaderTimeout: Timeout,
 }
@@ -193,7 +199,7 @@ func (n *Node) Do(method, url string, header http.Header, body string) (status i
 	Check(n.t, err)
 	maps.Copy(req.Header, header)
 	req.Host = header.Get("Host")
-	res, err := n.HTTPClient().Do(req)
+	res, err := n.OperatorClient().Do(req)
 	if err != nil {
 		return 0, err.Error()
 	}

@@ -5,7 +5,6 @@ package node
 import (
 	"bufio"
 	"errors"
-	"net/http"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -103,7 +102,9 @@ func TestEveryNodeNamesAFailingOrHungFunction(t *testing.T) {
 
 func expectInOverview(t *testing.T, n *harness.Node, text string) {
 	t.Helper()
-	resp, err := (&http.Client{Timeout: harness.Timeout}).Get("http://" + n.Admin + "/v1/live")
+	client := n.OperatorClient()
+	client.Timeout = harness.Timeout
+	resp, err := client.Get("http://" + n.Admin + "/v1/live")
 	harness.Check(t, err)
 	defer resp.Body.Close()
 	for events, line := bufio.NewReader(resp.Body), ""; !strings.Contains(line, text); {

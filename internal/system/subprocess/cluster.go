@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/system/localtoken"
 )
 
 // WaitForCluster waits up to a minute for all nodes to become ready. With three or more nodes, it also waits for three
@@ -62,7 +63,8 @@ func Get(ctx context.Context, url string) ([]byte, error) {
 		return nil, err
 	}
 
-	resp, err := http.DefaultClient.Do(req)
+	client := http.Client{Transport: localtoken.Transport{}}
+	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err
 	}
