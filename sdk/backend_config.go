@@ -100,9 +100,6 @@ type BackendConfig struct {
 	// Store. By default, only a room that no session has joined is released, after a minute without a request or a commit.
 	// The ticks of [Room.Every] do not prevent a release.
 	ReleaseAfter time.Duration
-	// RetryPosts makes the sending room keep trying a post whose target's Handlers.Post fails, even if the sender has
-	// Handlers.PostFailed. By default, such a sender gives the post up at once and calls PostFailed.
-	RetryPosts bool
 	// ManualUpgrade is for proxies such as the agent. The first message to each new session that has a [Session.Request] must then
 	// be a wire.ResponseHead. By default, the backend accepts the upgrade before Join, with the first offered subprotocol.
 	ManualUpgrade bool

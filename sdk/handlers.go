@@ -55,11 +55,11 @@ type Handlers struct {
 	// Post handles what another room has passed to [Room.Post]. Its changes are committed together with the post's number, so they are
 	// stored exactly once. A *CloseError with a code from 4100 to 4399 makes the sender try again later, and any other refuses the post.
 	// The handler's changes stay in both cases. Any other error counts like a panic: the backend drops the uncommitted changes, and
-	// the post runs again as a failed alarm does, unless its sender has PostFailed. If Post is nil, the sender keeps trying.
+	// the post runs again as a failed alarm does. If Post is nil, the sender keeps trying.
 	Post func(r *Room, post Post) error
 	// PostFailed is called once for each of the room's own posts that is given up. Later posts to the same target wait until the changes
-	// of PostFailed are committed. If PostFailed is nil or the room is deleted, the backend logs an error. With PostFailed, a post is
-	// given up as soon as the target's Post fails, unless BackendConfig.RetryPosts is set. If PostFailed panics, it is retried like Alarm.
+	// of PostFailed are committed. If PostFailed is nil or the room is deleted, the backend logs an error. If PostFailed panics, it is
+	// retried like Alarm.
 	PostFailed func(r *Room, failure PostFailure)
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
 	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.

@@ -16,9 +16,6 @@ import (
 const (
 	// The pause before a batch of posts is sent again after a failure doubles between these limits.
 	minPostPause, maxPostPause = 250 * time.Millisecond, 30 * time.Second
-	// If the target's backend does not know the target's kind, a post is sent again until it is unknownKindWait old. This limit does not
-	// apply if the sender asks for retries.
-	unknownKindWait = 10 * time.Minute
 	// turnTime is how long the remaining posts are tried after an earlier post was given up, even if they have grown too old behind it.
 	turnTime = 10 * time.Minute
 	// postGrace is how long a new backend gives up no post for its age. A post from a backup may be days old without ever having failed.
@@ -40,7 +37,6 @@ type postQueue struct {
 	resumeAfter uint64        // the room's change that has removed the last failed post, or 0
 	lostUpTo    uint64        // the highest counter in a try that has ended without a response
 	problem     string        // why the last try has failed; valid while pause is set
-	retries     bool          // the last try has asked for retries of a failed handler
 	givenUpTo   uint64        // an operator has given up the posts up to this counter
 	turnEnds    time.Time     // until then, no post is given up for its age
 }
@@ -54,9 +50,8 @@ func (q *postQueue) awaitsTry() bool {
 }
 
 // beginTry fills an empty batch with the queue's first post, and with further ones up to a size of wire.MaxPost bytes, and marks them as
-// in flight. retries says whether this try asks the target to retry a failed handler.
-func (q *postQueue) beginTry(batch *wire.PostBatch, retries bool) {
-	q.retries = retries
+// in flight.
+func (q *postQueue) beginTry(batch *wire.PostBatch) {
 	size := batch.HeadSize()
 	for i := range q.posts {
 		size += q.posts[i].Size()
@@ -140,9 +135,8 @@ func textOf(reason []byte) string { return strings.TrimSpace(strings.ToValidUTF8
 
 func (q *postQueue) endWithoutResponse(sent int, result wire.PostResult, now time.Time) (problem string) {
 	detail := cmp.Or(textOf(result.Body), result.Code.Reason())
-	awaitsKind := q.retries || now.Sub(time.UnixMilli(q.posts[0].Time)) < unknownKindWait
 	switch {
-	case strings.HasPrefix(detail, wire.ReasonUnknownKind) && awaitsKind:
+	case strings.HasPrefix(detail, wire.ReasonUnknownKind): // a rollout may bring the kind
 		q.retry(sent, PostUnreachable, detail, now)
 		return detail
 	case refusesForGood(result.Code):
@@ -207,16 +201,6 @@ func (q *postQueue) wait(until time.Time, problem string) {
 	q.pause = minPostPause
 	q.notBefore = until
 	q.problem = problem
-}
-
-// retryFailed clears the queue's failures, so that their posts are sent again, if the first is a failure of the target's handler in a try
-// that did not ask for retries. It reports whether it has done so.
-func (q *postQueue) retryFailed() bool {
-	if q.retries || q.failures[0].Reason != PostFailed {
-		return false
-	}
-	q.failures = nil
-	return true
 }
 
 // fail gives up the queue's first post that has no failure yet, by recording a PostFailure of which the room is told later.

@@ -280,10 +280,10 @@ func (s *postSender) newQueue(target wire.RoomID) *postQueue {
 func (s *postSender) startTry(q *postQueue, att *attachment) {
 	sender := wire.PostSender{
 		Kind:    cmp.Or(cmp.Or(s.kind.Load(), unselected).name, s.storedKind),
-		Retries: s.b.cfg.RetryPosts || s.isDeleted() || s.handlers().PostFailed == nil,
+		Retries: true,
 	}
 	batch := wire.PostBatch{Sender: s.id, Name: cmp.Or(s.name.get(), s.id.String())}
-	q.beginTry(&batch, sender.Retries)
+	q.beginTry(&batch)
 	request := wire.PostRequest{Target: q.posts[0].Target, Batch: batch.Append(nil)}
 	if att.tun.Supports(wire.MoreRetries) {
 		request.Sender = &sender
@@ -295,11 +295,6 @@ func (s *postSender) startTry(q *postQueue, att *attachment) {
 	id := s.b.lastTry.Add(1)
 	s.tries[id] = openTry{q, att, time.Now().Add(tryTimeout)}
 	s.withUplink(att, func(up tunnel.Uplink) { up.Post(id, request) })
-}
-
-// isDeleted reports whether the posts are those of a deleted room: its deletion was asked for, or a wake has opened it without a load.
-func (s *postSender) isDeleted() bool {
-	return s.deletion.isAsked() || s.life.loader == byWake && s.life.acceptedAt.IsZero()
 }
 
 // schedule sets the timer that runs update when the next pause ends or a batch of posts times out, at the latest after maxPostPause.
@@ -355,10 +350,7 @@ func (s *postSender) sendLast() {
 	for deadline := time.Now().Add(lastTriesTime); ; time.Sleep(arrivalCheck) {
 		s.endTries()
 		for q := s.findFailure(); q != nil; q = s.findFailure() {
-			triesAgain := q.retryFailed()
-			if !triesAgain {
-				s.logFailure(q, "giving up a post of a deleted room")
-			}
+			s.logFailure(q, "giving up a post of a deleted room")
 		}
 
 		if s.room.hasCaller() || s.b.messagesStopped.Load() || !s.hasLease() || s.inPhase(phaseGone) {

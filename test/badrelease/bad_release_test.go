@@ -39,10 +39,7 @@ func thrown() (bugs []bug) {
 	} {
 		bugs = append(bugs, bug{Handlers: []string{handler}})
 	}
-	return append(bugs,
-		bug{Handlers: []string{"post"}, RetryPosts: true},
-		bug{Handlers: []string{"error", "message", "alarm", "post", "postFailed"}},
-	)
+	return append(bugs, bug{Handlers: []string{"error", "message", "alarm", "post", "postFailed"}})
 }
 
 // returned returns the bugs of the Go handlers that have an error as a result.

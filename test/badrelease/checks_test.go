@@ -110,10 +110,9 @@ func checkCounts(e entry, tr trail) string {
 	return fmt.Sprintf("played %d times, posted %d, received %d and refunded %d", len(tr.played), len(tr.posted), len(tr.received), len(tr.refunded))
 }
 
-// checkRefund checks that a wallet takes back only a gift that is refused, or whose failure it has asked to hear of.
+// checkRefund checks that a wallet takes back only a gift that is refused.
 func (r *round) checkRefund(e entry, tr trail) string {
-	isToldOfFailure := strings.HasPrefix(e.room, "wallet:") && r.throwsIn("post") && !r.bug.RetryPosts && r.metBadRelease(e)
-	mustFail := e.To == closedWallet || isToldOfFailure
+	mustFail := e.To == closedWallet
 	switch {
 	case mustFail && len(tr.received) > 0:
 		return "it has arrived, instead of being refunded"

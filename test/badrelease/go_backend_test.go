@@ -25,7 +25,7 @@ func goBackends(t *testing.T, host fakenet.Host) launcher {
 		files, _ := stores.LoadOrStore(r.Secret, new(slowBucket))
 		backend, err := sdk.NewBackend(sdk.BackendConfig{
 			Addrs: []string{tunnelAddr}, Plain: true, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Store: files.(*slowBucket),
-			RetryPosts: r.RetryPosts, Log: slog.New(slog.NewTextHandler(r.log, nil)).With("backend", r.Name),
+			Log: slog.New(slog.NewTextHandler(r.log, nil)).With("backend", r.Name),
 		}, game(r.Bug, r.onHit))
 		must(err)
 

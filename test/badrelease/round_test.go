@@ -37,8 +37,6 @@ type bug struct {
 	Handlers []string
 	// Returns makes a Go handler return an error instead of panicking.
 	Returns bool
-	// RetryPosts is the option of all the round's backends.
-	RetryPosts bool
 }
 
 func (b bug) String() string {
@@ -46,16 +44,12 @@ func (b bug) String() string {
 	if b.Returns {
 		name += "-returns"
 	}
-	if b.RetryPosts {
-		name += "-retryPosts"
-	}
 	return name
 }
 
 // release is one backend of a round. Those with the same secret share a store.
 type release struct {
 	Name, Secret string
-	RetryPosts   bool
 	Bug          bug
 
 	log   io.Writer
@@ -101,7 +95,7 @@ type round struct {
 func (r *round) run(ctx context.Context, launch launcher) {
 	r.start = time.Now()
 	deploy := func(name string, b bug) (stop func()) {
-		return launch(release{Name: name, Secret: r.app.secret, RetryPosts: r.bug.RetryPosts, Bug: b, log: &r.logs, onHit: func() { r.hits.Add(1) }})
+		return launch(release{Name: name, Secret: r.app.secret, Bug: b, log: &r.logs, onHit: func() { r.hits.Add(1) }})
 	}
 
 	stopFirst := deploy("first", bug{})

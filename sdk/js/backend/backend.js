@@ -104,8 +104,6 @@ export { issueToken } from "./token.js";
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
  * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
- * @property {boolean} [retryPosts] whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
- *   that handler learns of the failure at once
  * @property {number} [functionTimeout] the milliseconds for which code may block the event loop, as an endless loop does. After that time,
  *   but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. There is no limit by default
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
@@ -135,7 +133,7 @@ export { issueToken } from "./token.js";
  *   committed once. If it throws, they are dropped, and it runs again for a day
  * @property {(room: Room<R, S>, data: Buffer, info: PostInfo) => unknown} [post] handles what another room has passed to `room.post`. Its changes
  *   are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later. After any other
- *   exception it runs again for a day, unless the sender has `postFailed`
+ *   exception it runs again for a day
  * @property {(room: Room<R, S>, failure: PostFailure) => unknown} [postFailed] runs once for each post of this room that is given up. If it throws,
  *   it runs again for a day
  * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`: a string, bytes or a `Rope`. Without `store`, it runs
@@ -151,7 +149,7 @@ export { issueToken } from "./token.js";
 
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "stayAtNode", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login",
-  "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "retryPosts", "log",
+  "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
   "functionTimeout", "fallback", "storeGuard",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
@@ -183,22 +181,12 @@ const REJECTIONS = {
  */
 
 /**
- * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks. If `handlers` is a class instance, declare `kinds`,
- * `post`, `postFailed` and `dryRun` as fields, because methods with those names are ignored.
+ * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks.
  * @template [RoomData=any] the type of `room.data`
  * @template [SessionData=any] the type of `session.data`
  * @overload
  * @param {Options} options
  * @param {Handlers<Given<RoomData>, Given<SessionData>>} handlers
- * @returns {Backend<RoomData, SessionData>}
- */
-/**
- * A class may have methods with the names of newer handlers, which `serve` ignores.
- * @template [RoomData=any]
- * @template [SessionData=any]
- * @overload
- * @param {Options} options
- * @param {Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "dryRun" | "kinds">} handlers
  * @returns {Backend<RoomData, SessionData>}
  */
 /**
@@ -211,6 +199,7 @@ const REJECTIONS = {
 /** @param {Options} options @param {Handlers} handlers */
 export function serve(options, handlers) {
   if (!handlers) throw new TypeError("missing handlers: call serve(options, { load, join, message })");
+  if ("retryPosts" in options) throw new TypeError("unknown option retryPosts: remove it, because a post whose target throws is always retried");
   checkKeys("option", options, OPTION_NAMES);
   if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path), postgresBucket(pool) or s3Bucket(options)");
   return new Backend(options, handlers);
@@ -275,7 +264,6 @@ export class Backend {
       saveEvery: checkStoreTime(options, "saveEvery", 0),
       pauseAfter: checkStoreTime(options, "pauseAfter", 1),
       releaseAfter: checkStoreTime(options, "releaseAfter", 1),
-      retryPosts: Boolean(options.retryPosts),
     }, options.store);
     this.#guard = this.#makeGuard(options);
     const timeout = checkFunctionTimeout(options), ended = new AbortController();

@@ -5,7 +5,6 @@
  * @typedef {object} Traits
  * @property {number} [number] the handler's number in Trace frames, as in wire/trace.go
  * @property {boolean} [isCallback] the application passes the handler to the room's method of that name, and not to `serve`
- * @property {boolean} [isOptIn] an older class may have an unrelated method of that name, so only an own property counts as the handler
  * @property {boolean} [isRepeated] the room's next backend repeats a call of the handler
  * @property {boolean} [isTimer] a timer calls the handler after each load, without any client's action
  * @property {boolean} [isUnrecoverable] the handler `error` sees the handler's exceptions, but cannot let the room go on
@@ -29,9 +28,9 @@ const TABLE = {
   save: { number: 8, isUnrecoverable: true },
   error: {}, // it runs as a part of the handler that has failed
   release: { number: 10 },
-  post: { number: 15, isOptIn: true },
-  postFailed: { number: 16, isOptIn: true },
-  dryRun: { number: 17, isOptIn: true },
+  post: { number: 15 },
+  postFailed: { number: 16 },
+  dryRun: { number: 17 },
   do: { number: 9, isCallback: true },
   every: { number: 11, isCallback: true, isTimer: true },
   work: { number: 18, isCallback: true },

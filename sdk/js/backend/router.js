@@ -23,7 +23,7 @@ import { Uplink } from "./tunnel/uplink.js";
 /** @import { Bucket } from "./store/store.js" */
 /** @import { Tunnel } from "./tunnel/tunnel.js" */
 
-/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, finishWithin: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number, retryPosts?: boolean }} Limits */
+/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, finishWithin: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number }} Limits */
 
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;

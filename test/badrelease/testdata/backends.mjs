@@ -8,7 +8,7 @@ import { game } from "./game.mjs";
 /** @import { Backend, Bucket } from "../../../sdk/js/backend/backend.js" */
 /** @import { Bug } from "./game.mjs" */
 
-/** @typedef {{ Name: string, Secret: string, RetryPosts: boolean, Bug: Bug }} Release */
+/** @typedef {{ Name: string, Secret: string, Bug: Bug }} Release */
 
 const WRITE_MS = 20;
 
@@ -38,14 +38,14 @@ function memoryBucket() {
 }
 
 /** @param {number} ID @param {Release} release */
-function start(ID, { Name: name, Secret: secret, RetryPosts: retryPosts, Bug: bug }) {
+function start(ID, { Name: name, Secret: secret, Bug: bug }) {
   const store = stores.get(secret) ?? memoryBucket();
   stores.set(secret, store);
 
   const write = (/** @type {unknown[]} */ ...parts) => send({ Type: "log", ID, Text: format(...parts) });
   const log = { info: write, warn: write, error: write };
   const handlers = game(bug, () => send({ Type: "hit", ID }));
-  backends[ID] = serve({ nodes: "10.0.0.1:7147", plain: true, secret, name, store, retryPosts, log }, handlers);
+  backends[ID] = serve({ nodes: "10.0.0.1:7147", plain: true, secret, name, store, log }, handlers);
 }
 
 await run((/** @type {{ ID: number, Release?: Release }} */ { ID, Release }) => {

@@ -150,7 +150,7 @@ function startBackend(Node, Setup) {
   const times = { saveEvery: Setup.SaveEvery || undefined, pauseAfter: Setup.PauseAfter || undefined, rejoinWait: Setup.RejoinWait || undefined };
   const store = Setup.Storeless ? undefined : bucketOf(ask);
   const options = { nodes: Node, secret: "s", plain: true, stayAtNode: true, log, store, keep: Setup.Keep || undefined, ...times };
-  const backend = serve({ ...options, retryPosts: Setup.Handlers?.includes("retryPosts") }, kindsOf(ask, Setup.Handlers ?? []));
+  const backend = serve(options, kindsOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);
   backends.set(Node, backend);
 }

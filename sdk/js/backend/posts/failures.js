@@ -18,11 +18,10 @@ import { RETRY_TIME_MS } from "../room/retries.js";
  * @property {Post} post
  * @property {PostFailure["reason"]} reason
  * @property {string} detail
- * @property {boolean} [mayRetry] whether the target's handler has failed in a try that has not asked for retries
  * @property {string} [targetID]
  * @property {boolean} [isGivenUp] whether an operator has given it up
  */
-/** @typedef {(areRemoved: boolean) => void} Done */
+/** @typedef {() => void} Done */
 
 /** How many bytes of a lost post the log shows, so that an operator can repair the loss. */
 const MAX_LOGGED = 256;
@@ -49,23 +48,22 @@ export class PostFailures {
   }
 
   /**
-   * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done(true)` once that is
+   * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is
    * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs and removes them,
-   * and calls `done(true)` at once, or keeps them and calls `done(false)` if they may be retried.
+   * and calls `done` at once.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
    */
   report(failures, stored, done) {
     const room = this.#room;
     if (room.posts.outlivesRoom) {
-      if (failures[0]?.mayRetry) return done(false); // the room was deleted since that try, so nobody is left to tell
       for (const failure of failures) this.#log(failure, stored);
-      return done(true);
+      return done();
     }
 
     if (room.phase === "releasing") return void this.#late.push(...failures);
     if (failures.length) return room.enqueue(() => this.#reportFirst(failures, stored, done));
     room.commits?.hurry();
-    room.commits?.after((saved) => saved && done(true));
+    room.commits?.after((saved) => saved && done());
   }
 
   /**

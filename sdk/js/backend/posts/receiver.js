@@ -69,7 +69,7 @@ export class PostReceiver {
     const { stored, kind, expiry } = this.#room, batch = decodeBatch(exchange.takeBody());
     if (!batch) return exchange.prepare(Reply.text(400, "the batch of posts is damaged")).send();
     if (!stored) return this.#reject(exchange, batch, "the backend has no store; set the option store");
-    if (!kind.has("post")) return this.#reject(exchange, batch, "the room has no handler post; add it as an own property of the handlers");
+    if (!kind.has("post")) return this.#reject(exchange, batch, "the room has no handler post; add it to the handlers");
 
     expiry.expectRequest(); // a room that cannot take the posts does not stay for their sake
     await this.#step({ batch, sender: this.#senderOf(exchange, batch), finished: 0, exchange, client, answer }, stored);
@@ -164,8 +164,8 @@ export class PostReceiver {
     const { retries, log } = this.#router, retryKey = this.#retryKey(batch, post);
     const hasFailed = !hasCrashed && (retries.hasFailed(retryKey) || stored.hasFailed(originOf(batch, post), post.counter));
 
-    // Answer FAILED for a post that has failed before, unless its sender asks for retries. Do not record that in the list of senders,
-    // because the sending room may still be deleted, and would then retry the post.
+    // A sender of version 0.8.0 or older may ask for no retries. The list of senders must not get this outcome, because that room may
+    // still be deleted, and would then retry the post.
     if (hasFailed && !sender.retries) return { outcome: FAILED };
     if (hasFailed) {
       const mayRun = await this.#prepareRetry(delivery, post, stored);

@@ -17,13 +17,11 @@ import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, de
 /** @import { Router } from "../router.js" */
 /** @import { StoredRoom } from "../commit/stored.js" */
 
-/** @typedef {{ queue: PostQueue, batch: Post[], retries: boolean, began: number, timeout: NodeJS.Timeout }} Try one batch in flight */
+/** @typedef {{ queue: PostQueue, batch: Post[], began: number, timeout: NodeJS.Timeout }} Try one batch in flight */
 
 const MAX_TRIES = 64;
 /** The timeout of a try, which is one attempt to deliver a batch of posts. It is longer than the node's own timeout. */
 const TIMEOUT_MS = 35_000;
-/** The age up to which a post waits for a backend that declares its target's kind. If the try has `retries` set, there is no limit. */
-const UNKNOWN_KIND_WAIT_MS = 600_000;
 /** How long a leaving room waits for its open tries, and the polling interval. */
 const DRAIN_MS = 5000, CHECK_MS = 10;
 const OLD_NODE = "the node does not support posts; upgrade it";
@@ -36,9 +34,8 @@ export const postSenders = new WeakMap();
 /** The ID of the latest try to send a batch. All backends of the process share this counter, as IDs need only be unique on a tunnel. */
 let lastTry = 0;
 
-/** @param {Result} result @param {Try} attempt */
-const awaitsKind = ({ status, body }, { batch, retries }) =>
-  !status && String(body).startsWith(UNKNOWN_KIND_REASON) && (retries || Date.now() - batch[0].time < UNKNOWN_KIND_WAIT_MS);
+/** A rollout may bring a backend that declares the target's kind. @param {Result} result */
+const awaitsKind = ({ status, body }) => !status && String(body).startsWith(UNKNOWN_KIND_REASON);
 
 /** @param {Try} attempt */
 const isSlow = ({ began }) => performance.now() - began >= SLOW_TRY_MS;
@@ -288,7 +285,7 @@ export class PostSender {
     const answer = result.status === 200 ? decodeAnswer(result.body) : undefined;
     if (answer && answer.finished <= attempt.batch.length) this.#answered(attempt, answer);
     else if (result.status === HANDLER_FAILED) this.#handlerFailed(attempt, result);
-    else if (awaitsKind(result, attempt)) this.#retry(attempt, explain(result), true);
+    else if (awaitsKind(result)) this.#retry(attempt, explain(result), true);
     else if (!result.status && isFinal(result.code)) this.#refused(attempt, result);
     else this.#retry(attempt, explain(result), result.status !== 0);
     this.#sendReady();
@@ -358,11 +355,10 @@ export class PostSender {
 
   /** @param {PostQueue} queue */
   #send(queue) {
-    const { id: sender, epoch, uplink, api, kind } = this.#room, name = this.#room.name || api.id, batch = queue.nextBatch(name);
+    const { id: sender, epoch, uplink, api } = this.#room, name = this.#room.name || api.id, batch = queue.nextBatch(name);
     if (!(uplink.tunnel.features & FEATURE_POSTS)) return this.#retry({ queue, batch }, OLD_NODE, true);
 
-    const retries = Boolean(this.#router.limits.retryPosts) || this.outlivesRoom || !kind.has("postFailed");
-    const info = uplink.tunnel.moreFeatures & MORE_RETRIES ? { kind: this.senderKind, retries } : undefined;
+    const info = uplink.tunnel.moreFeatures & MORE_RETRIES ? { kind: this.senderKind, retries: true } : undefined;
     const region = uplink.tunnel.moreFeatures & MORE_POST_REGIONS ? queue.region : undefined;
 
     lastTry++;
@@ -371,7 +367,7 @@ export class PostSender {
       this.#sendReady();
     }, TIMEOUT_MS).unref();
 
-    this.#tries.set(id, { queue, batch, retries, began: performance.now(), timeout });
+    this.#tries.set(id, { queue, batch, began: performance.now(), timeout });
     uplink.send({ type: POST, seq: id, room: sender, epoch, payload: encodePostRequest(batch[0].target, { sender, name, posts: batch }, info, region) });
   }
 
@@ -395,13 +391,13 @@ export class PostSender {
   }
 
   /** @param {Try} attempt @param {Answer} answer */
-  #answered({ queue, batch, retries }, { finished, outcome, detail }) {
+  #answered({ queue, batch }, { finished, outcome, detail }) {
     const { stored } = this.#room, handled = queue.posts.splice(0, outcome === HANDLED ? finished : finished - 1);
     for (const post of handled) stored?.outbox.remove(post);
     if (handled.length && (!stored?.closed || this.outlivesRoom)) stored?.changed();
     if (finished) queue.succeeded();
 
-    if (outcome !== HANDLED) this.#reportFailures(queue, [{ post: queue.posts[0], reason: REASONS[outcome - 1], detail, mayRetry: outcome === FAILED && !retries }]);
+    if (outcome !== HANDLED) this.#reportFailures(queue, [{ post: queue.posts[0], reason: REASONS[outcome - 1], detail }]);
     else if (finished < batch.length) this.#retry({ queue, batch: [batch[finished]] }, detail || "the target asks for a later try", true);
     else this.#continue(queue);
   }
@@ -451,8 +447,8 @@ export class PostSender {
     if (!stored) return;
 
     const described = failures.map((failure) => ({ ...failure, targetID: queue.id, isGivenUp: failure.post.counter <= givenUpTo }));
-    this.#failures.report(described, stored, (areRemoved) => {
-      if (areRemoved) queue.posts.splice(0, failures.length);
+    this.#failures.report(described, stored, () => {
+      queue.posts.splice(0, failures.length);
       this.#continue(queue);
     });
   }

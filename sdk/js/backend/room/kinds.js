@@ -1,7 +1,7 @@
 // Selects the handlers of each room. sdk/kinds.go is its twin.
 
 import { CloseError, checkKeys } from "../checks.js";
-import { HANDLER_NAMES, traitsOf } from "../handlers.js";
+import { HANDLER_NAMES } from "../handlers.js";
 import { waitAtMost } from "../network/nodes.js";
 import { MAX_KIND, isKindName } from "../store/record.js";
 /** @import { Handlers } from "../backend.js" */
@@ -52,7 +52,7 @@ export class Kinds {
    */
   constructor(handlers) {
     checkKeys("handler", handlers, [...HANDLER_NAMES, "kinds"]);
-    const { kinds = {} } = Object.hasOwn(handlers, "kinds") ? handlers : {}; // a class may have a method of this name
+    const { kinds = {} } = handlers;
     if (Object.prototype.toString.call(kinds) !== "[object Object]") throw new TypeError("invalid kinds: pass an object, such as { lobby, match }");
 
     this.declared = new Map(Object.entries(kinds));
@@ -70,7 +70,7 @@ export class Kinds {
   /** Reports whether the handlers of a stored room include `dryRun`. @param {{ id: string, name?: string, kind?: string }} room */
   hasDryRun({ id, name, kind }) {
     const set = kind ? this.declared.get(kind) : this.declared.get(this.selectedBy(name || id)) ?? this.others;
-    return Boolean(set && this.has(set, "dryRun"));
+    return Boolean(set?.dryRun);
   }
 
   /** Whether every set of handlers has the handler `save`. */
@@ -80,17 +80,7 @@ export class Kinds {
 
   /** Whether any set of handlers has the handler `request`, or the handler `post`, because posts travel in requests. */
   get takesRequests() {
-    return this.#sets.some((set) => this.has(set, "request") || this.has(set, "post"));
-  }
-
-  /**
-   * Reports whether a set has a handler. A class that is older than a handler may have an unrelated method of that name, such as `post`.
-   * Outside the declared kinds, an opt-in handler therefore counts only as an own property.
-   * @param {Handlers} set @param {string} name
-   */
-  has(set, name) {
-    const mayBeOlder = set === this.others && traitsOf(name).isOptIn && !Object.hasOwn(set, name);
-    return Boolean(Reflect.get(set, name)) && !mayBeOlder;
+    return this.#sets.some((set) => set.request || set.post);
   }
 
   /** Throws a TypeError with advice unless every set of handlers has the handler `save`, which a backend with a store needs. */
@@ -112,7 +102,7 @@ export class Kinds {
 function checkKind(name, set) {
   if (!isKindName(name)) throw new TypeError(`invalid kind ${JSON.stringify(name)}: use 1 to ${MAX_KIND} letters, digits, "_" and "-"`);
   if (typeof set !== "object" || !set) throw new TypeError(`the kind ${name} has no handlers: pass an object, such as { load, join, message }`);
-  if (Object.hasOwn(set, "kinds")) throw new TypeError(`the kind ${name} has kinds of its own: declare all kinds side by side`);
+  if (set.kinds) throw new TypeError(`the kind ${name} has kinds of its own: declare all kinds side by side`);
   checkKeys(`handler of the kind ${name}:`, set, HANDLER_NAMES);
 }
 
@@ -136,7 +126,7 @@ export class RoomKind {
 
   /** @param {Handler} handler */
   has(handler) {
-    return this.#router.kinds.has(this.handlers, handler);
+    return Boolean(Reflect.get(this.handlers, handler));
   }
 
   /** Whether the backend declares kinds, but this room has none and runs with the top-level handlers. */

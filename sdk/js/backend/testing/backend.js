@@ -184,7 +184,7 @@ export class TestBackend {
    */
   #observe(set) {
     const handlers = /** @type {Record<string, (...args: unknown[]) => unknown>} */ (set);
-    const guarded = HANDLER_NAMES.filter((name) => this.#kinds.has(set, name)).map((name) => {
+    const guarded = HANDLER_NAMES.filter((name) => handlers[name]).map((name) => {
       return [name, (/** @type {Room} */ room, /** @type {unknown[]} */ ...args) => {
         this.#watch(room);
         return this.#crashed ? undefined : handlers[name](room, ...args);

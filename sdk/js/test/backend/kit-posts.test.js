@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { CloseError } from "../../backend/backend.js";
 import { startApp } from "../../backend/testing.js";
-import { BINARY, until } from "../node.js";
+import { BINARY } from "../node.js";
 
 process.env.TRUNKLINE = BINARY;
 
@@ -17,7 +17,6 @@ const mailbox = {
     if (rest.length) return room.post(first, rest.join(">"));
     if (first === "refuse") throw new CloseError(4600, "No thanks");
     room.data.push(`${from} ${first}`);
-    if (first === "throw") throw new Error("a bug");
   },
   postFailed: (room, { target, data, reason, detail }) => room.data.push(`${target} ${data} ${reason}: ${detail}`),
 };
@@ -65,29 +64,41 @@ describe("posts in the test kit", { concurrency: 4 }, () => {
     });
   }
 
-  test("the sender learns once of each post that has failed, and the others arrive", async (t) => {
-    const app = await startApp(t, handlers, { ...OPTIONS, allowFailures: true });
+  test("the sender learns once of a refused post, and one that throws is retried in its place", async (t) => {
+    let hasThrown = false;
+    function post(room, data, info) {
+      mailbox.post(room, data, info);
+      if (String(data) !== "throw" || hasThrown) return;
+      hasThrown = true;
+      throw new Error("a bug");
+    }
+    const app = await startApp(t, { kinds: { box: { ...mailbox, post } } }, { ...OPTIONS, allowFailures: true });
     await app.do("box:a", (room) => ["1", "refuse", "2", "throw", "3"].forEach((data) => room.post("box:b", data)));
     await app.awaitPosts();
-    assert.deepEqual(await read(app, "box:b"), ["box:a 1", "box:a 2", "box:a 3"]);
-    const [refused, failed, ...others] = await read(app, "box:a");
-    assert.equal(refused, "box:b refuse refused: No thanks");
-    assert.match(failed, /^box:b throw failed: /);
-    assert.deepEqual([others, app.failures.map(({ handler }) => handler)], [[], ["post"]]);
+    assert.deepEqual(await read(app, "box:b"), ["box:a 1", "box:a 2", "box:a throw", "box:a 3"]);
+    assert.deepEqual(await read(app, "box:a"), ["box:b refuse refused: No thanks"]);
+    assert.deepEqual(app.failures.map(({ handler }) => handler), ["post"]);
   });
 
-  test("a method of an older class is no handler for posts", async (t) => {
+  test("the methods post and postFailed of a class are handlers", async (t) => {
     class Forum {
-      save() {
-        return "";
+      load(room) {
+        mailbox.load(room);
       }
-      post() {
-        assert.fail("the method was called");
+      save(room) {
+        return mailbox.save(room);
+      }
+      post(room, data, info) {
+        mailbox.post(room, data, info);
+      }
+      postFailed(room, failure) {
+        mailbox.postFailed(room, failure);
       }
     }
-    const warnings = [], log = { info() {}, error() {}, warn: (line) => warnings.push(line) };
-    const app = await startApp(t, new Forum(), { ...OPTIONS, log });
-    await app.do("a", (room) => room.post("b", "hi"));
-    await until(() => warnings.some((line) => line.includes('room b cannot take the posts of "a": the room has no handler post')));
+    const app = await startApp(t, new Forum(), OPTIONS);
+    await app.do("a", (room) => ["hi", "refuse"].forEach((data) => room.post("b", data)));
+    await app.awaitPosts();
+    assert.deepEqual(await read(app, "b"), ["a hi"]);
+    assert.deepEqual(await read(app, "a"), ["b refuse refused: No thanks"]);
   });
 });

@@ -54,11 +54,8 @@ const board: Handlers<string[]> = {
   postFailed: (room, { target, data, reason }) => reason === "lost" && room.post(target, data),
 };
 serve(options, board);
-// A class that is older than posts and kinds.
 class Forum {
-  kinds = () => 1;
-  private post(text: string) { return text; }
-  join(room: Room) { this.post(room.name); }
+  post(room: Room, data: Buffer) { room.broadcast(data); }
 }
 serve(options, new Forum());
 
