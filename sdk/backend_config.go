@@ -86,6 +86,8 @@ type BackendConfig struct {
 	// only after it has committed the message's effect. All backends of the app must use the same store. Run checks
 	// the store before it attaches the backend, and then every second. While the store fails, the backend reports [Degraded], then [Failed].
 	Store store.Bucket
+	// NoStore declares that Handlers.Save writes to storage of the program's own. A backend with that handler needs Store or NoStore.
+	NoStore bool
 	// StoreGuard says when the backend keeps other clusters out of Store.
 	StoreGuard StoreGuard
 	// SaveEvery is the least time between two commits of a room. A crash loses the changes since the last one, and acknowledgements
@@ -162,6 +164,14 @@ func (cfg *BackendConfig) checkStoreOptions(ks kinds) error {
 		if d < 0 || d > 0 && cfg.Store == nil {
 			return fmt.Errorf("sdk: BackendConfig.%s needs a Store and must not be negative, got %v", name, d)
 		}
+	}
+
+	if cfg.Store != nil && cfg.NoStore {
+		return errors.New("sdk: BackendConfig.Store and BackendConfig.NoStore are both set; remove one")
+	}
+	if cfg.Store == nil && !cfg.NoStore && ks.anySaves() {
+		return errors.New("sdk: BackendConfig.Store is nil, so the result of Handlers.Save would be lost; " +
+			"set Store, or NoStore if Save writes to storage of your own")
 	}
 	return nil
 }

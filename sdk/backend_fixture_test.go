@@ -283,6 +283,7 @@ func runBackend(t testing.TB, cfg BackendConfig, h Handlers) (b *Backend, stop f
 	if cfg.Secret == "" {
 		cfg.Secret = "s3cr3t"
 	}
+	cfg.NoStore = cfg.Store == nil
 	b, err := NewBackend(cfg, h)
 	if err != nil {
 		t.Fatal(err)

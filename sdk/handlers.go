@@ -66,8 +66,8 @@ type Handlers struct {
 	// After five errors in a row, it reloads the room from its last commit. If a message is the cause, the backend finds and skips
 	// it. Load reads the content with Room.Saved.
 	//
-	// Without a Store, Save runs only before a move on command, after the room's last message. It then writes the room to the
-	// backend's own storage and returns nil. With or without a Store, an error cancels the move, unless it has the flag
+	// With BackendConfig.NoStore, Save runs only before a move on command, after the room's last message. It then writes the room to
+	// the backend's own storage and returns nil. With or without a Store, an error cancels the move, unless it has the flag
 	// --discard-state. If Save is nil, a move needs that flag.
 	Save func(r *Room) ([]byte, error)
 	// Moving is called when a node asks the backend to give up the room, after the room's last message has arrived. The move

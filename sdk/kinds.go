@@ -82,6 +82,16 @@ func (ks kinds) checkSave() error {
 		"add it, or move them into the kinds, which inherit nothing")
 }
 
+// anySaves reports whether any set of handlers has the handler Save.
+func (ks kinds) anySaves() bool {
+	for _, k := range ks.declared {
+		if k.Save != nil {
+			return true
+		}
+	}
+	return ks.others != nil && ks.others.Save != nil
+}
+
 // initial returns the kind of all rooms if the backend declares no kinds. Otherwise it returns nil, and selectKind decides later.
 func (ks kinds) initial() *kind {
 	if len(ks.declared) == 0 {

@@ -35,3 +35,22 @@ func TestReasonForAnUnknownKindIsShortAndPlain(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestSaveNeedsAStoreOrNoStore(t *testing.T) {
+	saves := Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }}
+	for _, h := range []Handlers{saves, {Kinds: map[string]Handlers{"a": saves, "b": {}}}} {
+		cfg := BackendConfig{Addrs: []string{"localhost:1"}, Secret: "s"}
+		if _, err := NewBackend(cfg, h); err == nil || !strings.Contains(err.Error(), "set Store, or NoStore") {
+			t.Errorf("without a store: got %v", err)
+		}
+		cfg.NoStore = true
+		if _, err := NewBackend(cfg, h); err != nil {
+			t.Errorf("with NoStore: got %v", err)
+		}
+	}
+
+	both := BackendConfig{Addrs: []string{"localhost:1"}, Secret: "s", Store: store.Dir(t.TempDir()), NoStore: true}
+	if _, err := NewBackend(both, saves); err == nil || !strings.Contains(err.Error(), "both set") {
+		t.Errorf("with both: got %v", err)
+	}
+}

@@ -144,6 +144,7 @@ func (c *gameBackendCommand) Run(ctx context.Context, out io.Writer) error {
 	if game.Store != noStore {
 		cfg.Store = bucket
 	}
+	cfg.NoStore = cfg.Store == nil
 
 	backend, err := sdk.NewBackend(cfg, gameHandlers(game.Hz))
 	if err != nil {

@@ -8,7 +8,7 @@ import { serve } from "../../sdk/js/backend/backend.js"; // "@trunkline/backend"
 
 const file = (room) => `${tmpdir()}/chat-${room.id}.txt`;
 
-const backend = serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain: true }, {
+const backend = serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain: true, store: false }, {
   load(room) { // runs for a new room, and again after a crash
     room.data = readFileSync(file(room), { encoding: "utf8", flag: "a+" });
   },

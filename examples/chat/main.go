@@ -37,6 +37,7 @@ func main() {
 
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{"localhost:7147"}, Secret: "dev-secret", Plain: true,
+		NoStore: true, // each room has a file of its own
 	}, sdk.Handlers{
 		NewRoom: func(room *sdk.Room, _ string, _ []byte) error { return open(room) },
 		Load:    open, // for rooms without a create call, such as lobby, and for all rooms after a crash

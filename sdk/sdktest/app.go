@@ -290,7 +290,7 @@ func (a *App) startBackend() {
 	cfg := a.cfg.Backend
 	handlers := a.cfg.Handlers(a.Access)
 	cfg.Secret = a.Access.Secret
-	if cfg.Store == nil && savesRooms(handlers) {
+	if cfg.Store == nil && !cfg.NoStore && savesRooms(handlers) {
 		cfg.Store = &a.memory
 	}
 

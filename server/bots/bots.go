@@ -129,6 +129,7 @@ func (b backend) run(ctx context.Context, nodes []Node, onAttached func()) error
 
 func (b backend) serveUntilStopped(ctx context.Context, cfg sdk.BackendConfig) (downtime time.Duration, err error) {
 	broadcast := func(room *sdk.Room, _ *sdk.Session, data []byte) { _ = room.Broadcast(data) }
+	cfg.NoStore = true
 	server, err := sdk.NewBackend(cfg, sdk.Handlers{Message: broadcast, Save: saveNothing})
 	if err != nil {
 		return 0, err

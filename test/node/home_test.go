@@ -58,6 +58,7 @@ func (f *homesFixture) startBackend(t *testing.T, n *harness.Node, cfg sdk.Backe
 		handlers.Save = nil
 	}
 	cfg.Addrs, cfg.Plain, cfg.Secret = []string{n.Tunnel}, true, sdk.Secret(f.app.Secret)
+	cfg.NoStore = cfg.Store == nil
 	backend, err := sdk.NewBackend(cfg, handlers)
 	harness.Check(t, err)
 	harness.Go(t, func(ctx context.Context) { _ = backend.Run(ctx) }) // a failure shows as a missing backend

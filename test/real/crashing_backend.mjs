@@ -14,7 +14,7 @@ function stopIf(condition, room, handler, n = 0) {
   process.exit(70);
 }
 
-await serve({ nodes: nodes.split(","), secret, plain: true, store: directoryBucket(dir) }, {
+await serve({ nodes: nodes.split(","), secret, plain: true, store: directoryBucket(dir), functionTimeout: Infinity }, {
   load(room) {
     room.data = String(room.saved ?? "");
     stopIf(room.data.includes("load;"), room, "load");

@@ -25,7 +25,8 @@ if (Mode === "busy") setImmediate(function slice() {
 });
 
 await Promise.all(Secrets.map((secret, app) => serve({
-  nodes: Tunnel, secret, plain: !CertFile, tls: CertFile ? { ca: readFileSync(CertFile) } : {}, grace: 200, store: Dir ? directoryBucket(Dir) : undefined,
+  nodes: Tunnel, secret, plain: !CertFile, tls: CertFile ? { ca: readFileSync(CertFile) } : {}, grace: 200, store: Dir ? directoryBucket(Dir) : false,
+  functionTimeout: Infinity,
   version: Version || undefined,
   log: { ...console, warn: (text) => /was running in a crash/.test(text) && emit({ Op: "postponed" }) },
 }, {

@@ -40,6 +40,7 @@ func (b *harmlessBackend) Run() error {
 		if b.Dir != "" {
 			cfg.Store = store.Dir(b.Dir)
 		}
+		cfg.NoStore = cfg.Store == nil
 		backend, err := sdk.NewBackend(cfg, b.handlers(app))
 		if err != nil {
 			return err

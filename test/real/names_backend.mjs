@@ -63,7 +63,7 @@ const courier = {
 
 const handlers = { ...HasOuter && recorder("outer"), kinds: { wallet: recorder("wallet"), bank, courier } };
 for (const name of ["a", "b"]) {
-  const store = Dir ? directoryBucket(Dir) : undefined;
+  const store = Dir ? directoryBucket(Dir) : false;
   await serve({ nodes: Tunnel, secret: Secret, plain: true, name, store }, handlers).ready;
   emit({ Op: "attached" });
 }

@@ -60,6 +60,7 @@ func (b *namesBackend) Run() error {
 		if b.Dir != "" {
 			cfg.Store = store.Dir(b.Dir)
 		}
+		cfg.NoStore = cfg.Store == nil
 		backend, err := sdk.NewBackend(cfg, handlers)
 		if err != nil {
 			return err

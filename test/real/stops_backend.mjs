@@ -10,7 +10,7 @@ async function* relay(method, path) {
   yield* response.body ?? [];
 }
 
-const backend = serve({ nodes, secret, name, plain: true, finishWithin: Number(finishWithin) }, {
+const backend = serve({ nodes, secret, name, plain: true, store: false, finishWithin: Number(finishWithin) }, {
   request(room, { method, url }) {
     const path = new URL(url).pathname;
     if (path === "/release") room.release();

@@ -38,7 +38,7 @@ func (b *stopsBackend) Run() error {
 		return err
 	}
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, FinishWithin: b.FinishWithin,
+		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, FinishWithin: b.FinishWithin, NoStore: true,
 	}, sdk.Handlers{
 		Request: func(r *sdk.Room, _ http.ResponseWriter, req *http.Request, _ sdk.Caller) {
 			if req.URL.Path == "/release" {

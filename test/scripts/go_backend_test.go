@@ -57,7 +57,7 @@ func startGoBackend(t *testing.T, host fakenet.Host, node string, with setup, as
 	cfg := sdk.BackendConfig{
 		Addrs: []string{node}, Secret: "s", Plain: true, Log: slog.New(slog.NewTextHandler(ask, nil)),
 		SaveEvery: milliseconds(with.SaveEvery), PauseAfter: milliseconds(with.PauseAfter), RejoinWait: milliseconds(with.RejoinWait),
-		Keep: with.Keep,
+		Keep: with.Keep, NoStore: with.Storeless,
 		// The fake node would mistake the backend's probe for the next tunnel.
 		StayAtNode: true,
 	}

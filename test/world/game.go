@@ -83,6 +83,7 @@ func RunBackend(ctx context.Context) error {
 		config.Store = bucket
 		config.ReleaseAfter = releaseAfter
 	}
+	config.NoStore = bucket == nil
 	backend, err := sdk.NewBackend(config, gameHandlers(c.Name))
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
-import { BlockingLimit } from "./room/blocking.js";
+import { blockingLimitOf } from "./room/blocking.js";
 import { FEATURE_GRACE, FEATURE_TRACE, NODES, encodeRegistration } from "./tunnel/bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { HOLD } from "./codec.js";
@@ -97,7 +97,8 @@ export { issueToken } from "./token.js";
  * @property {number} [finishWithin] the milliseconds that HTTP requests and background tasks may take to finish when the backend closes, or when their room
  *   moves or is released. Event streams are not waited for. It is 20,000 by default, and at most one hour
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
- * @property {import("./store/store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
+ * @property {import("./store/store.js").Bucket | false} [store] the bucket for the content of the app's rooms. It requires the handler `save`.
+ *   With that handler, pass a bucket, or false if `save` writes to storage of your own
  * @property {"always" | "active" | "off"} [storeGuard] when the backend keeps other clusters out of `store`, which costs one read a second.
  *   "active" means while it has rooms, so that an idle database can sleep. With "off", it also ignores other clusters. The default is
  *   "always" for a directory, and otherwise "active"
@@ -105,7 +106,8 @@ export { issueToken } from "./token.js";
  * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
  * @property {number} [functionTimeout] the milliseconds for which code may block the event loop, as an endless loop does. After that time,
- *   but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. There is no limit by default
+ *   but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. It is 15,000 by default, and
+ *   Infinity turns it off. It does not apply under a debugger
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default. Control characters are escaped, and
  *   `%` is doubled in a message that an exception follows
  */
@@ -136,7 +138,7 @@ export { issueToken } from "./token.js";
  *   exception it runs again for a day
  * @property {(room: Room<R, S>, failure: PostFailure) => unknown} [postFailed] runs once for each post of this room that is given up. If it throws,
  *   it runs again for a day
- * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`: a string, bytes or a `Rope`. Without `store`, it runs
+ * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`: a string, bytes or a `Rope`. With `store: false`, it runs
  *   only before a move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
  *   `room.every` has thrown. For `create`, `load` and `save`, its result has no effect. It is not called for `release` or a response's body
@@ -244,7 +246,9 @@ export class Backend {
   constructor(options, handlers) {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, finishWithin = 20_000, keep = 1 << 20, log = console } = options;
     const kinds = new Kinds(handlers);
-    if (options.store) kinds.requireSave();
+    const store = options.store || undefined;
+    if (store) kinds.requireSave();
+    else if (options.store !== false) kinds.forbidSave();
     const targets = [nodes ?? []].flat().map((node) => trim(String(node))).filter(Boolean).map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
@@ -264,11 +268,11 @@ export class Backend {
       saveEvery: checkStoreTime(options, "saveEvery", 0),
       pauseAfter: checkStoreTime(options, "pauseAfter", 1),
       releaseAfter: checkStoreTime(options, "releaseAfter", 1),
-    }, options.store);
+    }, store);
     this.#guard = this.#makeGuard(options);
-    const timeout = checkFunctionTimeout(options), ended = new AbortController();
-    this.#blockingLimit = timeout === undefined ? undefined : new BlockingLimit(timeout, this.#router.log);
-    const running = this.#run(targets, options.store).finally(() => {
+    this.#blockingLimit = blockingLimitOf(options.functionTimeout, this.#router.log);
+    const ended = new AbortController();
+    const running = this.#run(targets, store).finally(() => {
       ended.abort();
       this.#nodes.stop();
       this.#stop.abort();
@@ -324,7 +328,7 @@ export class Backend {
     await this.closed;
   }
 
-  /** @param {ReturnType<typeof parseAddress>[]} targets @param {Options["store"]} bucket */
+  /** @param {ReturnType<typeof parseAddress>[]} targets @param {Bucket | undefined} bucket */
   async #run(targets, bucket) {
     const { signal } = this.#stop, { log, store } = this.#router;
     if (store) this.#registration.storeID = await checkStore(store);
@@ -600,11 +604,6 @@ function checkStoreTime(options, name, min) {
   if (ms === undefined) return undefined;
   if (!options.store) throw new TypeError(`the option ${name} is set without the option store: add a store`);
   return checkInteger(name, ms, min, 2 ** 31 - 1);
-}
-
-/** @param {Options} options */
-function checkFunctionTimeout({ functionTimeout: ms }) {
-  return ms === undefined ? ms : checkInteger("functionTimeout", typeof ms === "number" ? Math.ceil(ms) : ms, 1, 2 ** 31 - 1);
 }
 
 /** @param {Options} options */

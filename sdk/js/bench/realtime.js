@@ -69,7 +69,7 @@ function openStore() {
   if (game.Store === "directory") return metered(directoryBucket(game.Directory));
   if (game.Store === "postgres") return metered(openPostgres());
   if (game.Store === "slow") return metered(memoryBucket(), SLOW_CALL_MS);
-  return undefined;
+  return false;
 }
 
 function newWorld() {

@@ -89,7 +89,7 @@ export class App {
   serve(handlers, options) {
     const write = (...parts) => this.log += format(...parts) + "\n";
     const log = { info: write, warn: write, error: write };
-    const backend = serve({ nodes: this.node.tunnel, secret: this.secret, plain: true, log, ...options }, handlers);
+    const backend = serve({ nodes: this.node.tunnel, secret: this.secret, plain: true, log, ...options, store: options?.store ?? false }, handlers);
     this.#backends.push(backend);
     return backend;
   }

@@ -148,7 +148,7 @@ function startBackend(Node, Setup) {
   const print = (...parts) => ask({ Op: "log", Name: parts.map(String).join(" ") }).catch(() => {});
   const log = { info() {}, warn: print, error: print };
   const times = { saveEvery: Setup.SaveEvery || undefined, pauseAfter: Setup.PauseAfter || undefined, rejoinWait: Setup.RejoinWait || undefined };
-  const store = Setup.Storeless ? undefined : bucketOf(ask);
+  const store = Setup.Storeless ? false : bucketOf(ask);
   const options = { nodes: Node, secret: "s", plain: true, stayAtNode: true, log, store, keep: Setup.Keep || undefined, ...times };
   const backend = serve(options, kindsOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);

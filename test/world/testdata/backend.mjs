@@ -6,9 +6,9 @@ import { options } from "./config.mjs";
 const TICK_MS = 1000 / 30, TICK_SIZE = 200, ALARM_AFTER_MS = 10_000, RELEASE_AFTER_MS = 1000;
 
 const tick = () => `tick ${Math.round(1000 * (performance.timeOrigin + performance.now()))}`.padEnd(TICK_SIZE);
-const { name, store } = options;
+const { name, store = false } = options;
 
-await serve({ ...options, ...store && { releaseAfter: RELEASE_AFTER_MS } }, {
+await serve({ ...options, store, ...store && { releaseAfter: RELEASE_AFTER_MS } }, {
   join: (_, session) => session.send(`hello ${name}`),
   message(room, session, message) {
     const text = String(message);

@@ -7,7 +7,7 @@ import { isId } from "../store/inspect.js";
 import { UNKNOWN_KIND_REASON } from "../room/kinds.js";
 import { PostFailures } from "./failures.js";
 import { MAX_PAUSE_MS, PostQueue, SLOW_TRY_MS } from "./queue.js";
-import { FAILED, HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRequest, isFinal } from "./posts.js";
+import { HANDLED, HANDLER_FAILED, MAX_POST, MAX_TARGET, decodeAnswer, decodeResult, encodePostRequest, isFinal } from "./posts.js";
 /** @import { Room } from "../api.js" */
 /** @import { Data } from "../checks.js" */
 /** @import { Frame } from "../codec.js" */

@@ -1,6 +1,7 @@
 // Enforces `functionTimeout` for code that blocks the event loop. docs/internals/design/crashes.md explains the rules.
 
 import { writeSync } from "node:fs";
+import { checkInteger } from "../checks.js";
 import { encode } from "../codec.js";
 import { handlerNumber, nameInLog } from "../handlers.js";
 import { escapeControls } from "../log.js";
@@ -8,7 +9,7 @@ import { splitSessionKey } from "../sessions/key.js";
 import { TRACE, TRACE_BLOCKING, TRACE_BLOCKING_CALL } from "../tunnel/bodies.js";
 import { currentContext } from "./rejections.js";
 import { cleanName } from "./tracked.js";
-import { watchdog } from "./watchdog.js";
+import { CAN_SAMPLE, watchdog } from "./watchdog.js";
 /** @import { Log } from "../backend.js" */
 /** @import { Handler } from "../handlers.js" */
 /** @import { RoomState } from "./room.js" */
@@ -20,6 +21,7 @@ import { watchdog } from "./watchdog.js";
  */
 /** @typedef {{ origin?: Origin, name?: string }} Source */
 
+const DEFAULT_LIMIT_MS = 15_000;
 /** Ending the process pauses every room, so code may block this long even if `functionTimeout` is shorter. */
 const MIN_LIMIT_MS = 5000;
 /** How long a call blocks before it is reported. The node must hear of it before it gives up on a silent backend. */
@@ -28,6 +30,20 @@ const REPORT_MS = 1500;
 const SAMPLER_FRAMES = /^[^]*?\n {4}at <anonymous>:1:\d+$/m;
 const FRAME_OUTSIDE_NODE = /^ {4}at (?!.*\bnode:)/m;
 const STACK_FRAMES = 25;
+
+/**
+ * Returns the limit for the option `functionTimeout`, or undefined if that is off or this runtime cannot enforce it.
+ * @param {number | undefined} option @param {Log} log
+ */
+export function blockingLimitOf(option, log) {
+  const ms = option ?? DEFAULT_LIMIT_MS;
+  if (ms === Infinity) return undefined;
+  const timeout = checkInteger("functionTimeout", typeof ms === "number" ? Math.ceil(ms) : ms, 1, 2 ** 31 - 1);
+  if (CAN_SAMPLE) return new BlockingLimit(timeout, log);
+
+  if (option) log.warn("trunkline: functionTimeout cannot stop an endless loop here; that needs the main thread of Node.js, without --permission");
+  return undefined;
+}
 
 /** Times the code that blocks one backend, tells the node which call it is, and has the watchdog end the process at the limit. */
 export class BlockingLimit {
@@ -50,8 +66,7 @@ export class BlockingLimit {
   start(signal) {
     if (signal.aborted) return;
     signal.addEventListener("abort", () => watchdog.delete(this));
-    const canSample = watchdog.add(this);
-    if (!canSample) this.#log.warn("trunkline: functionTimeout cannot stop an endless loop here; that needs the main thread of Node.js, with workers allowed");
+    watchdog.add(this);
   }
 
   /** @param {number} ms */
@@ -77,6 +92,11 @@ export class BlockingLimit {
       writeSync(2, `${escapeControls(line)}${stack}\n`); // a logger may need the event loop
     } catch { /* the process must end even if its stderr is full or closed */ }
     return true;
+  }
+
+  /** @param {unknown} cause */
+  failed(cause) {
+    this.#log.warn("trunkline: functionTimeout cannot stop an endless loop, because the watchdog's thread has failed:", cause);
   }
 
   recovered() {

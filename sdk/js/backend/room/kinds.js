@@ -93,6 +93,12 @@ export class Kinds {
     throw new TypeError("the option store is set, but the handlers beside kinds have no save: add it, or move them into the kinds, which inherit nothing");
   }
 
+  /** Throws a TypeError with advice if any set of handlers has the handler `save`, whose result a backend without a store would discard. */
+  forbidSave() {
+    if (!this.#sets.some((set) => set.save)) return;
+    throw new TypeError("missing store: the result of the handler save would be lost; set the option store to a bucket, or to false if save writes to storage of your own");
+  }
+
   get #sets() {
     return [...this.declared.values(), ...this.others ? [this.others] : []];
   }

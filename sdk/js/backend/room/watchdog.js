@@ -13,7 +13,8 @@ const BEAT_MS = 500;
 const WATCHED_BEATS = 30;
 /** The cells in shared memory: how many beats the event loop has missed, and whether a watched call runs. */
 const MISSED = 0, WATCHES = 1;
-const CAN_SAMPLE = isMainThread && !process.versions.bun && !process.versions.deno;
+/** Under Node's permission model, a sample aborts the process. */
+export const CAN_SAMPLE = isMainThread && !process.versions.bun && !process.versions.deno && !process.permission;
 
 // This is text so that it survives bundlers. It counts beats instead of elapsed time, which passes in a suspended process too.
 const WORKER = `
@@ -27,7 +28,7 @@ setInterval(() => {
     require("node:fs").writeSync(2, "trunkline: a room that has blocked another backend has blocked this one for ${BEAT_MS * WATCHED_BEATS / 1000} s, so the process ends; see 'trunkline rooms why'\\n");
     kill();
   }
-  if (isSampling) return;
+  if (isSampling || !expression) return;
   isSampling = true;
   try {
     const session = new (require("node:inspector").Session)();
@@ -45,6 +46,7 @@ setInterval(() => {
  * @property {(ms: number) => boolean} sample runs on top of the blocked code, and returns true to end the process. `ms` is the time since
  *   the last sample: one beat, unless a native call or a garbage collection has delayed this one
  * @property {() => void} recovered runs whenever the event loop is turning
+ * @property {(cause: unknown) => void} failed runs if the worker cannot start or has exited
  */
 
 class Watchdog {
@@ -55,11 +57,10 @@ class Watchdog {
   #isEnding = false;
   #missedAtSample = 1;
 
-  /** Adds an observer, and reports whether this runtime lets it sample blocked code. @param {Observer} observer */
+  /** Adds an observer, which requires CAN_SAMPLE. @param {Observer} observer */
   add(observer) {
     this.#observers.add(observer);
     this.#cells ??= this.#startWorker();
-    return Boolean(this.#cells) && CAN_SAMPLE;
   }
 
   /** @param {Observer} observer */
@@ -72,7 +73,7 @@ class Watchdog {
    * watch. It ends when that handler first waits for something, because a later block may be another room's.
    */
   watchNextCall() {
-    if (hasDebugger() || this.#observers.size && CAN_SAMPLE) return;
+    if (this.#observers.size || hasDebugger()) return;
 
     this.#cells ??= this.#startWorker();
     const cells = this.#cells;
@@ -92,21 +93,30 @@ class Watchdog {
 
   #startWorker() {
     const cells = new Int32Array(new SharedArrayBuffer(8)), key = `trunkline.watchdog.${randomUUID()}`;
+    const expression = CAN_SAMPLE && `globalThis[Symbol.for("${key}")]()`;
     let worker;
     try {
-      worker = new Worker(WORKER, { eval: true, execArgv: [], workerData: { cells, expression: `globalThis[Symbol.for("${key}")]()` } });
-    } catch {
-      return undefined; // Node's permission model may forbid workers
+      // The worker must not run the modules that the program preloads, whether by a flag or by NODE_OPTIONS.
+      worker = new Worker(WORKER, { eval: true, execArgv: [], env: {}, workerData: { cells, expression } });
+    } catch (error) {
+      this.#fail(error);
+      return undefined;
     }
     Object.defineProperty(globalThis, Symbol.for(key), { value: () => this.#sample() });
 
     // A message shows that the event loop turns even if a test has replaced the timers.
-    worker.on("error", () => {}).on("message", () => {
+    worker.on("error", (error) => this.#fail(error)).on("message", () => {
       Atomics.store(cells, MISSED, 0);
       this.#missedAtSample = 1;
       for (const observer of this.#observers) observer.recovered();
     }).unref();
     return cells;
+  }
+
+  /** @param {unknown} cause */
+  #fail(cause) {
+    this.#cells = undefined;
+    for (const observer of this.#observers) observer.failed(cause);
   }
 }
 

@@ -105,7 +105,7 @@ export class TestBackend {
 
     const store = options.store && this.#untilCrash(options.store);
     // The watchdog would end the test runner.
-    this.#backend = serve({ ...options, functionTimeout: undefined, nodes, fixedNodes: true, stayAtNode: true, plain: true, grace: GRACE_MS, store, log }, this.#observedHandlers());
+    this.#backend = serve({ ...options, functionTimeout: Infinity, nodes, fixedNodes: true, stayAtNode: true, plain: true, grace: GRACE_MS, store, log }, this.#observedHandlers());
     this.#backend.closed.catch((error) => log.error(error));
     await this.#journal.result("the backend to attach", this.#backend.ready);
   }

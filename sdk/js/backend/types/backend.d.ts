@@ -117,9 +117,10 @@ export type Options = {
      */
     keep?: number;
     /**
-     * the bucket for the content of the app's rooms. It requires the handler `save`
+     * the bucket for the content of the app's rooms. It requires the handler `save`.
+     * With that handler, pass a bucket, or false if `save` writes to storage of your own
      */
-    store?: import("./store/store.js").Bucket;
+    store?: import("./store/store.js").Bucket | false;
     /**
      * when the backend keeps other clusters out of `store`, which costs one read a second.
      * "active" means while it has rooms, so that an idle database can sleep. With "off", it also ignores other clusters. The default is
@@ -139,13 +140,9 @@ export type Options = {
      */
     releaseAfter?: number;
     /**
-     * whether to keep trying a post whose target's handler throws, although the sender has `postFailed`. By default,
-     * that handler learns of the failure at once
-     */
-    retryPosts?: boolean;
-    /**
      * the milliseconds for which code may block the event loop, as an endless loop does. After that time,
-     * but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. There is no limit by default
+     * but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. It is 15,000 by default, and
+     * Infinity turns it off. It does not apply under a debugger
      */
     functionTimeout?: number;
     /**
@@ -205,7 +202,7 @@ export type Handlers<R = any, S = any> = {
     /**
      * handles what another room has passed to `room.post`. Its changes
      * are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later. After any other
-     * exception it runs again for a day, unless the sender has `postFailed`
+     * exception it runs again for a day
      */
     post?: (room: Room<R, S>, data: Buffer, info: PostInfo) => unknown;
     /**
@@ -214,7 +211,7 @@ export type Handlers<R = any, S = any> = {
      */
     postFailed?: (room: Room<R, S>, failure: PostFailure) => unknown;
     /**
-     * returns the room's content for `store`: a string, bytes or a `Rope`. Without `store`, it runs
+     * returns the room's content for `store`: a string, bytes or a `Rope`. With `store: false`, it runs
      * only before a move on command, and must store the content itself. If it throws, the room does not move
      */
     save?: (room: Room<R, S>) => unknown;
@@ -240,7 +237,6 @@ export type Handlers<R = any, S = any> = {
 };
 export type Given<T> = [T][T extends unknown ? 0 : never];
 export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Handlers<Given<RoomData>, Given<SessionData>>): Backend<RoomData, SessionData>;
-export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Omit<Handlers<Given<RoomData>, Given<SessionData>>, "post" | "postFailed" | "dryRun" | "kinds">): Backend<RoomData, SessionData>;
 export declare function serve(options: Options, handlers: Handlers): Backend;
 /**
  * A running backend, as returned by `serve`.

@@ -8,10 +8,6 @@ export type Traits = {
      */
     isCallback?: boolean;
     /**
-     * an older class may have an unrelated method of that name, so only an own property counts as the handler
-     */
-    isOptIn?: boolean;
-    /**
      * the room's next backend repeats a call of the handler
      */
     isRepeated?: boolean;
@@ -29,7 +25,6 @@ export type Traits = {
  * @typedef {object} Traits
  * @property {number} [number] the handler's number in Trace frames, as in wire/trace.go
  * @property {boolean} [isCallback] the application passes the handler to the room's method of that name, and not to `serve`
- * @property {boolean} [isOptIn] an older class may have an unrelated method of that name, so only an own property counts as the handler
  * @property {boolean} [isRepeated] the room's next backend repeats a call of the handler
  * @property {boolean} [isTimer] a timer calls the handler after each load, without any client's action
  * @property {boolean} [isUnrecoverable] the handler `error` sees the handler's exceptions, but cannot let the room go on
@@ -87,15 +82,12 @@ declare const TABLE: {
     };
     post: {
         number: number;
-        isOptIn: true;
     };
     postFailed: {
         number: number;
-        isOptIn: true;
     };
     dryRun: {
         number: number;
-        isOptIn: true;
     };
     do: {
         number: number;

@@ -21,7 +21,6 @@ export type Limits = {
     releaseAfter?: number;
     saveEvery?: number;
     pauseAfter?: number;
-    retryPosts?: boolean;
 };
 /** Has the backend's rooms, and passes each frame to its room. */
 export declare class Router {

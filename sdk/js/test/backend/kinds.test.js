@@ -98,4 +98,12 @@ describe("kinds", { concurrency: true }, () => {
       [{ kinds: { a: { save } }, error() {} }, /beside kinds have no save/],
     ]) assert.throws(() => serve(options, handlers), error);
   });
+
+  test("save needs a store, or store: false", async () => {
+    const save = () => "", options = { nodes: node.tunnel, secret: "s", plain: true };
+    for (const handlers of [{ save }, { kinds: { a: { save }, b: {} } }]) {
+      for (const store of [undefined, null, ""]) assert.throws(() => serve({ ...options, store }, handlers), /missing store/);
+      await serve({ ...options, store: false }, handlers).close();
+    }
+  });
 });

@@ -115,7 +115,7 @@ test("invalid intervals and options are refused", async (t) => {
   const { room } = await joined(t), options = { nodes: "localhost:1", secret: "s" }, handlers = { save: () => "" };
   for (const ms of [0, -1, NaN, Infinity, "50", () => {}]) assert.throws(() => room.every(ms, () => {}), /invalid interval/);
   assert.throws(() => room.every(50), /missing function/);
-  assert.throws(() => serve({ ...options, saveEvery: 1000 }, handlers), /saveEvery is set without the option store/);
+  assert.throws(() => serve({ ...options, store: false, saveEvery: 1000 }, handlers), /saveEvery is set without the option store/);
   assert.throws(() => serve({ ...options, store: memoryBucket(), pauseAfter: 0 }, handlers), /invalid pauseAfter 0/);
 });
 

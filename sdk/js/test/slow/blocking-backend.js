@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Room, call, isDryRun, task } from "../../rooms/server/rooms.js";
 import { note, serveInFleet } from "./typed-process.js";
 
-const { TUNNEL, USES_TLS, NO_TIMEOUT } = process.env;
+const { TUNNEL, USES_TLS, TIMEOUT = "5000" } = process.env;
 const NAP = new Int32Array(new SharedArrayBuffer(4));
 
 /** Blocks like any loop, but spares the CPU. The time of a suspension does not count. */
@@ -50,6 +50,11 @@ class Table extends Room {
   });
   think = call(() => spin(4500));
   thinkLong = call(() => spin(8000));
+  wait = call(async () => {
+    spin(0);
+    await sleep(3000);
+    await sleep(100);
+  });
   // No JavaScript runs meanwhile, as in a garbage collection.
   collect = call(() => void execFileSync("sleep", ["8"]));
 
@@ -85,4 +90,4 @@ const chat = {
 
 const tls = { ciphers: "PSK+HIGH", pskCallback: () => ({ psk: Buffer.alloc(32), identity: "test" }), checkServerIdentity() {} };
 const network = TUNNEL && { nodes: TUNNEL, fixedNodes: true, plain: !USES_TLS, tls };
-await serveInFleet({ table: Table, arena: Arena, chat }, { functionTimeout: NO_TIMEOUT ? undefined : 5000, ...network });
+await serveInFleet({ table: Table, arena: Arena, chat }, { functionTimeout: TIMEOUT === "default" ? undefined : Number(TIMEOUT), ...network });

@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import net from "node:net";
+import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -25,6 +27,10 @@ async function startTLSProxy() {
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
   return `127.0.0.1:${server.address().port}`;
 }
+
+/** The flags of Node's permission model that a backend needs. Their names depend on the version. */
+const RESTRICTED = ["--permission", "--experimental-permission", "--allow-fs-read=*", "--allow-fs-write=*", "--allow-worker", "--allow-net"]
+  .filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
 
 const secureTunnel = await startTLSProxy();
 
@@ -143,6 +149,15 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
     await checkOnePause(game);
   });
 
+  test("by default, even if NODE_OPTIONS preloads a module that fails in a worker", async (t) => {
+    const preload = join(node.dir, "preload.cjs");
+    writeFileSync(preload, 'if (!require("node:worker_threads").isMainThread) throw new Error("the port is in use");');
+    const game = await startGame(t, { env: { TUNNEL: node.tunnel, TIMEOUT: "default", NODE_OPTIONS: `--require=${preload}` } });
+    await assert.rejects((await game.as("ann")).table("1").loop(), { outcome: "unknown" });
+    await checkOnePause(game);
+    assert.match(game.stderr, /has blocked the backend for 15 s/);
+  });
+
   test("in a view, whose room is quarantined", async (t) => {
     const game = await startGame(t);
     await assert.rejects((await game.as("ann")).table("1").breakView(), { outcome: "unknown" });
@@ -215,10 +230,12 @@ describe("the watchdog spares", { concurrency: 5 }, () => {
   });
 
   const cases = {
-    "a backend without the option": { env: { NO_TIMEOUT: "1" }, call: "thinkLong" },
+    "a backend that has turned the limit off": { env: { TIMEOUT: "Infinity" }, call: "thinkLong" },
+    "a backend under Node's permission model": { execArgv: RESTRICTED, call: "think" },
     "a backend that accepts a debugger": { execArgv: ["--inspect=127.0.0.1:0"], call: "thinkLong" },
     "a pause in which no JavaScript runs": { call: "collect" },
     "a process that is suspended in a function": { call: "think", isSuspended: true },
+    "a process that is suspended in an await": { call: "wait", isSuspended: true },
   };
   for (const [name, { env, execArgv, call, isSuspended }] of Object.entries(cases)) {
     test(name, async (t) => {

@@ -22,17 +22,13 @@ export type FailedPost = {
     post: Post;
     reason: PostFailure["reason"];
     detail: string;
-    /**
-     * whether the target's handler has failed in a try that has not asked for retries
-     */
-    mayRetry?: boolean;
     targetID?: string;
     /**
      * whether an operator has given it up
      */
     isGivenUp?: boolean;
 };
-export type Done = (areRemoved: boolean) => void;
+export type Done = () => void;
 /**
  * Calls a room's handler `postFailed` for each post that the room has given up, or logs the loss if there is no handler, and removes the
  * post from the outbox. The handler's changes and the post's removal are one checkpoint.
@@ -44,9 +40,9 @@ export declare class PostFailures {
     /** @param {string} [targetID] */
     retryKey(targetID?: string): string;
     /**
-     * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done(true)` once that is
+     * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is
      * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs and removes them,
-     * and calls `done(true)` at once, or keeps them and calls `done(false)` if they may be retried.
+     * and calls `done` at once.
      * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
      */
     report(failures: FailedPost[], stored: StoredRoom, done: Done): void;

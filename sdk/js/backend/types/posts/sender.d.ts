@@ -8,7 +8,6 @@ import type { Router } from "../router.js";
 export type Try = {
     queue: PostQueue;
     batch: Post[];
-    retries: boolean;
     began: number;
     timeout: NodeJS.Timeout;
 };

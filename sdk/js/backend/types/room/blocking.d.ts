@@ -13,6 +13,11 @@ export type Source = {
     origin?: Origin;
     name?: string;
 };
+/**
+ * Returns the limit for the option `functionTimeout`, or undefined if that is off or this runtime cannot enforce it.
+ * @param {number | undefined} option @param {Log} log
+ */
+export declare function blockingLimitOf(option: number | undefined, log: Log): BlockingLimit | undefined;
 /** Times the code that blocks one backend, tells the node which call it is, and has the watchdog end the process at the limit. */
 export declare class BlockingLimit {
     #private;
@@ -22,5 +27,7 @@ export declare class BlockingLimit {
     start(signal: AbortSignal): void;
     /** @param {number} ms */
     sample(ms: number): boolean;
+    /** @param {unknown} cause */
+    failed(cause: unknown): void;
     recovered(): void;
 }

@@ -32,14 +32,10 @@ export declare class Kinds {
     get savesRooms(): boolean;
     /** Whether any set of handlers has the handler `request`, or the handler `post`, because posts travel in requests. */
     get takesRequests(): boolean;
-    /**
-     * Reports whether a set has a handler. A class that is older than a handler may have an unrelated method of that name, such as `post`.
-     * Outside the declared kinds, an opt-in handler therefore counts only as an own property.
-     * @param {Handlers} set @param {string} name
-     */
-    has(set: Handlers, name: string): boolean;
     /** Throws a TypeError with advice unless every set of handlers has the handler `save`, which a backend with a store needs. */
     requireSave(): void;
+    /** Throws a TypeError with advice if any set of handlers has the handler `save`, whose result a backend without a store would discard. */
+    forbidSave(): void;
 }
 /** The kind of one room, with its handlers. It is selected once, after the store's open and before the first handler. */
 export declare class RoomKind {

@@ -3,8 +3,7 @@ import { rooms } from "./rooms.ts";
 import { store } from "./store.ts";
 
 // After a crash, a spare backend takes over once `grace` expires.
-// `functionTimeout` restarts the backend after an endless loop.
 // `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
 // `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
 // `storeGuard` keeps other clusters, such as staging, out of the database. Remove it if a serverless database must sleep while idle.
-serve(rooms, { store, storeGuard: "always", grace: 200, functionTimeout: 15_000, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
+serve(rooms, { store, storeGuard: "always", grace: 200, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
