@@ -44,10 +44,11 @@ func TestBanFindsTheUserOfADisplayName(t *testing.T) {
 	a.stayIn(t, "def", "id-3", "bob")
 	a.stayIn(t, "def", "id-4", "id-2")
 
-	a.mustFail(t, `"id-2" (named "Bob") or "id-3"`, "users", "ban", "Bob")
+	a.mustFail(t, `"id-2" (named "Bob") or "id-3"`, "users", "ban", "Bob", "--for=1h")
+	a.mustFail(t, "add --for 7d", "users", "ban", "ann")
 	a.mustFail(t, `may mean "id-1"`, "users", "delete", "Ann", "--yes")
 	a.mustFail(t, `may mean "id-1"`, "users", "export", "Ann")
-	if out := a.mustRun(t, "", "users", "ban", "ann"); !strings.Contains(out, "id-1") {
+	if out := a.mustRun(t, "", "users", "ban", "ann", "--for=forever"); !strings.Contains(out, "id-1") {
 		t.Errorf("ban by name: %s", out)
 	}
 	ann.err.await(t, "banned")
@@ -58,7 +59,7 @@ func TestBanFindsTheUserOfADisplayName(t *testing.T) {
 		args  []string
 		warns bool
 	}{{[]string{"id-2"}, false}, {[]string{"newcomer"}, true}, {[]string{"Bob", "--id"}, false}} {
-		out, warning := a.runWithStderr(t, append([]string{"users", "ban"}, c.args...)...)
+		out, warning := a.runWithStderr(t, append([]string{"users", "ban", "--for=1h"}, c.args...)...)
 		if !strings.Contains(out, "\n"+c.args[0]+" ") || (warning != "") != c.warns {
 			t.Errorf("ban %v: %s%s", c.args, out, warning)
 		}

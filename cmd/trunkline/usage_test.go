@@ -69,7 +69,7 @@ func TestUsageAndEventsOfARealNode(t *testing.T) {
 		}
 	}
 	checkExportMatchesOnlyTheID(t, a)
-	a.mustRun(t, "", "users", "ban", "ann")
+	a.mustRun(t, "", "users", "ban", "ann", "--for=1h")
 	if out := a.mustRun(t, "", "users", "export", "ann"); !strings.Contains(out, `"expires"`) {
 		t.Errorf("the export lacks the ban:\n%s", out)
 	}

@@ -23,12 +23,30 @@ type banCommand struct {
 	outputFlags
 	devAppFlag
 	userIDFlag
-	User   string          `arg:"" help:"ID of the user, or a display name that only one recent user has."`
-	For    server.Duration `help:"Duration of the ban, such as 10m or 30d." default:"24h" placeholder:"TIME"`
-	Reason string          `help:"Explanation that the user's clients receive, at most 64 bytes." placeholder:"TEXT"`
+	User   string      `arg:"" help:"ID of the user, or a display name that only one recent user has."`
+	For    banDuration `help:"Duration of the ban, such as 10m, 30d or 'forever'. Required." placeholder:"TIME"`
+	Reason string      `help:"Explanation that the user's clients receive, at most 64 bytes." placeholder:"TEXT"`
+}
+
+// banDuration is a server.Duration that also accepts "forever", for the longest ban that a node allows.
+type banDuration struct {
+	server.Duration
+	isSet bool
+}
+
+func (d *banDuration) UnmarshalText(text []byte) error {
+	d.isSet = true
+	if string(text) == "forever" {
+		text = []byte("36500d")
+	}
+	return d.Duration.UnmarshalText(text)
 }
 
 func (c *banCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if !c.For.isSet {
+		return usageErrorf("a ban needs a duration; add --for 7d, or --for forever")
+	}
+
 	match, err := c.matchUser(ctx, client, app, c.User)
 	if err != nil {
 		return err
@@ -38,7 +56,7 @@ func (c *banCommand) Run(ctx context.Context, w *cli, client *admin.Client, app 
 		return err
 	}
 
-	seconds := int64(c.For.Duration() / time.Second)
+	seconds := int64(time.Duration(c.For.Duration) / time.Second)
 	ban, err := client.BanUser(ctx, app, admin.BanRequest{User: user, DurationSeconds: seconds, Reason: c.Reason})
 	if err != nil {
 		return err

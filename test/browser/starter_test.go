@@ -188,7 +188,7 @@ func (p *starterProject) checkBan(guest harness.StarterWindow) {
 	guest.WaitText("h2", "Waiting for an opponent")
 	user := guest.WaitUntil(`JSON.parse(atob(Object.entries(sessionStorage).find(([key]) => key.startsWith("trunkline login"))[1]
 		.split(".")[1].replaceAll("-", "+").replaceAll("_", "/"))).id`)
-	p.run(harness.Binary(p.t), "users", "ban", user, "--id", "--reason", "no spam", "--admin", p.lastPrinted(`console is at (\S+)`))
+	p.run(harness.Binary(p.t), "users", "ban", user, "--id", "--for", "1h", "--reason", "no spam", "--admin", p.lastPrinted(`console is at (\S+)`))
 	guest.WaitText("h2", "no spam")
 	guest.Reload()
 	guest.WaitUntil(`!$("nav") && $("#root").textContent.includes("no spam")`)

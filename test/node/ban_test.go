@@ -46,9 +46,9 @@ func TestBanSurvivesARestartUntilLifted(t *testing.T) {
 
 	for want, args := range map[string][]string{
 		"is not banned":      {"unban", user},
-		"1 to 255 bytes":     {"ban", strings.Repeat("x", 256)},
-		"shorten the reason": {"ban", user, "--reason", strings.Repeat("x", 65)},
-		"control character":  {"ban", user, "--reason", "two\nlines"},
+		"1 to 255 bytes":     {"ban", strings.Repeat("x", 256), "--for=1h"},
+		"shorten the reason": {"ban", user, "--reason", strings.Repeat("x", 65), "--for=1h"},
+		"control character":  {"ban", user, "--reason", "two\nlines", "--for=1h"},
 		"invalid duration":   {"ban", user, "--for", "0s"},
 	} {
 		if _, err := runUsers(args...); err == nil || !strings.Contains(err.Error(), want) {

@@ -217,7 +217,7 @@ func TestBannedPlayerNamedServerLeavesServersAlone(t *testing.T) {
 		t.Fatalf("the player's create: status %d", status)
 	}
 
-	_, err := n.CLI("users", "ban", "server", "--app", a.ID, "--admin", n.Admin)
+	_, err := n.CLI("users", "ban", "server", "--for=1h", "--app", a.ID, "--admin", n.Admin)
 	harness.Check(t, err)
 	if status, room := create(a.Secret); status != http.StatusOK || room == playersRoom {
 		t.Errorf("the server's create: status %d and %s, want a room other than the player's %s", status, room, playersRoom)

@@ -78,7 +78,7 @@ func (g *deployedGame) expectLive(input string, status int, pattern string, args
 
 func checkLiveAdmin(g *deployedGame) {
 	const user = `o'neil "$HOME" \ *`
-	g.expectLive("", 0, "warning: .*skipping "+g.world.address("fra"), "admin", "users", "ban", user)
+	g.expectLive("", 0, "warning: .*skipping "+g.world.address("fra"), "admin", "users", "ban", user, "--for=1h")
 	admin := func(input string, status int, pattern string, args ...string) {
 		g.t.Helper()
 		g.expectLive(input, status, pattern, append([]string{"admin", "--host", "iad"}, args...)...)
