@@ -2,17 +2,13 @@ package auth
 
 import (
 	"crypto/ed25519"
-	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// RenewalWindow is how long after its expiry a guest's token can still be exchanged for a new one.
-const RenewalWindow = 30 * 24 * time.Hour
-
-// VerifyGuest returns the user of a token that may be renewed: one that a node has issued as renewable to a guest of the app, and that is
-// still valid or expired less than [RenewalWindow] ago. Accounts and apps' own tokens are excluded, because their issuers decide how
-// long a user stays logged in. Any error is a [Refusal]. It is RefusedKey only if the key of the issuing node is unknown.
+// VerifyGuest returns the user of a token that may be renewed: one that a node has issued as renewable to a guest of the app, however long
+// ago. Accounts and apps' own tokens are excluded, because their issuers decide how long a user stays logged in. Any error is a [Refusal].
+// It is RefusedKey only if the key of the issuing node is unknown.
 func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	if token == "" || len(token) > MaxToken {
 		return Identity{}, t.refuse(RefusedSize)
@@ -20,14 +16,21 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 
 	var c claims
 	_, err := jwt.ParseWithClaims(token, &c, t.renewalKey,
-		jwt.WithValidMethods([]string{"EdDSA"}), jwt.WithStrictDecoding(), jwt.WithAudience(app),
-		jwt.WithExpirationRequired(), jwt.WithLeeway(RenewalWindow), jwt.WithTimeFunc(t.cfg.Clock))
+		jwt.WithValidMethods([]string{"EdDSA"}), jwt.WithStrictDecoding(), jwt.WithoutClaimsValidation())
 	if err != nil {
 		return Identity{}, t.refuse(refusalOf(err))
 	}
 
+	if c.ExpiresAt == nil {
+		return Identity{}, t.refuse(RefusedClaims)
+	}
+
 	id := Identity{Type: c.Type, ID: c.User, Name: c.Name, Renewable: string(c.Renewable) == "true"}
-	if _, ok := c.validate(); !ok || !id.IsGuest() || !id.Renewable {
+	verified, ok := c.validate()
+	if !ok || verified.App != app {
+		return Identity{}, t.refuse(RefusedClaims)
+	}
+	if !id.IsGuest() || !id.Renewable {
 		return Identity{}, t.refuse(RefusedClaims)
 	}
 	return id, nil

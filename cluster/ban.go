@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +16,13 @@ import (
 // PutBan creates or replaces a user's ban. It returns an error if the ban is invalid or exceeds the app's or the cluster's limit of bans,
 // and placement.ErrNoApp if the app is not in the table.
 func (p *Proposer) PutBan(ctx context.Context, ban placement.Ban) error {
-	err := cmp.Or(checkBan(ban), checkBanShare(p.table, ban))
+	err := checkBan(ban)
+	if err == nil {
+		err = p.makeRoomForBan(ctx, ban)
+	}
+	if err == nil {
+		err = checkBanShare(p.table, ban)
+	}
 	if err == nil {
 		err = outcomeError(p.commitOnce(ctx, &placement.PutBan{Ban: ban}))
 	}
@@ -64,13 +69,13 @@ func checkBanShare(table *placement.Table, ban placement.Ban) error {
 	return fmt.Errorf("the app has reached its share of the cluster's limit of %d bans: it has %d of %d; %s", share.Capacity, share.OfApp, share.Used, advice)
 }
 
-// sweepBans commits a command that removes the expired bans from the table, if there are any. That only frees space, because nodes stop
-// enforcing a ban at its expiry.
-func (s *sweeper) sweepBans(ctx context.Context, now time.Time) error {
-	expired := s.table.Bans(func(b placement.Ban) bool { return !b.ActiveAt(now.Unix()) })
-	if len(expired) == 0 {
+// makeRoomForBan removes the expired bans if a new one does not fit. Nothing else removes them, so a clock that is briefly ahead lifts no
+// ban permanently.
+func (p *Proposer) makeRoomForBan(ctx context.Context, ban placement.Ban) error {
+	ofApp, total := p.table.BanCounts(ban.App)
+	if ofApp < placement.MaxBansPerApp && total < placement.MaxBans && checkBanShare(p.table, ban) == nil {
 		return nil
 	}
-	_, err := s.proposer.commit(ctx, &placement.ExpireBans{At: now.Unix()})
+	_, err := p.commit(ctx, &placement.ExpireBans{At: time.Now().Unix()})
 	return err
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,17 +11,36 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func TestExpiredBansAreSwept(t *testing.T) {
+func TestClockThatIsAheadErasesNoBan(t *testing.T) {
 	clock := newClock()
 	l := startNode(t, Config{Now: clock.Now})
 	l.registerLegacy("a")
-	for user, duration := range map[string]time.Duration{"ann": time.Minute, "bob": time.Hour} {
-		l.must(l.PutBan(t.Context(), placement.Ban{App: app, User: user, Expires: clock.Now().Add(duration).Unix()}))
-	}
-	clock.Add(time.Minute)
+	now := clock.Now().Unix()
+	l.must(l.PutBan(t.Context(), placement.Ban{App: app, User: "eve", Expires: now + 3600}))
+
+	clock.Add(60 * 24 * time.Hour)
 	l.must((&sweeper{Leader: l.leader}).sweep(t.Context()))
-	if bans := l.Table().Bans(func(placement.Ban) bool { return true }); len(bans) != 1 || bans[0].User != "bob" {
-		t.Errorf("got bans %v, want only bob's ban", bans)
+	if _, ok := l.Table().ActiveBan(app, "eve", now); !ok {
+		t.Error("the ban is gone when the clock is right again")
+	}
+}
+
+func TestExpiredBansMakeRoomForANewOne(t *testing.T) {
+	l := startNode(t, Config{})
+	l.must(l.PutApp(t.Context(), app, placement.Secret{Hash: app}, placement.AppSettings{}))
+	later := time.Now().Add(time.Hour).Unix()
+	cmds := []placement.Command{&placement.PutBan{Ban: placement.Ban{App: app, User: "ann", Expires: later}}}
+	for i := range placement.MaxBansPerApp - 1 {
+		cmds = append(cmds, &placement.PutBan{Ban: placement.Ban{App: app, User: strconv.Itoa(i), Expires: 1}})
+	}
+	for part := range slices.Chunk(cmds, 1000) {
+		_, err := l.leader.commitInTerm(t.Context(), l.leader.replica().Term(), part...)
+		l.must(err)
+	}
+
+	l.must(l.PutBan(t.Context(), placement.Ban{App: app, User: "bob", Expires: later}))
+	if bans := l.Table().Bans(func(placement.Ban) bool { return true }); len(bans) != 2 || bans[0].User != "ann" {
+		t.Errorf("got %d bans, want those of ann and bob", len(bans))
 	}
 }
 

@@ -89,16 +89,13 @@ type Config struct {
 	// ExtraStatus returns additional data for the node's status. It may be nil.
 	ExtraStatus func() json.RawMessage
 
-	// SweepInterval is how often the leader checks whether to raise the feature level, and to remove old nodes, free rows and token keys. See
-	// RaiseLevelAfter, ForgetAfter, FreeRowTTL and KeyRetention.
+	// SweepInterval is how often the leader checks whether to raise the feature level, and to remove old nodes and free rows. See
+	// RaiseLevelAfter, ForgetAfter and FreeRowTTL.
 	SweepInterval time.Duration
 	// ForgetAfter is how long the leader waits before it removes a node that has no lease from the cluster. Zero disables the removal.
 	ForgetAfter time.Duration
 	// FreeRowTTL is how long the table keeps a room's row after the room has lost its backend.
 	FreeRowTTL time.Duration
-	// KeyRetention is how long the table keeps a token key after the signing node's lease has ended. It must exceed the
-	// lifetime of a token.
-	KeyRetention time.Duration
 	// KeyLifetime is how long after a token key's retirement its tokens may still be unexpired. If the table has no room for a new key, a
 	// key that retired longer ago is evicted first.
 	KeyLifetime time.Duration
@@ -121,7 +118,7 @@ const defaultNodePort = "7947"
 // Default returns a Config with the default retention times, limits and feature level. See docs/reference/configuration.md.
 func Default() Config {
 	return Config{
-		ForgetAfter: 24 * time.Hour, FreeRowTTL: 10 * time.Minute, KeyRetention: 48 * time.Hour, KeyLifetime: 48 * time.Hour,
+		ForgetAfter: 24 * time.Hour, FreeRowTTL: 10 * time.Minute, KeyLifetime: 48 * time.Hour,
 		SnapshotBytes: 64 << 20, MaxVoters: 5,
 		Level: placement.MaxLevel, RaiseLevelAfter: time.Hour, SweepInterval: time.Minute,
 	}
@@ -133,7 +130,6 @@ func (c *Config) setDefaults() {
 	c.RaiseLevelAfter = cmp.Or(c.RaiseLevelAfter, d.RaiseLevelAfter)
 	c.SweepInterval = cmp.Or(c.SweepInterval, d.SweepInterval)
 	c.FreeRowTTL = cmp.Or(c.FreeRowTTL, d.FreeRowTTL)
-	c.KeyRetention = cmp.Or(c.KeyRetention, d.KeyRetention)
 	c.KeyLifetime = cmp.Or(c.KeyLifetime, d.KeyLifetime)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, d.SnapshotBytes)
 	c.MaxVoters = cmp.Or(c.MaxVoters, d.MaxVoters)
@@ -166,8 +162,6 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("invalid ForgetAfter %v: must not be negative", c.ForgetAfter)
 	case c.FreeRowTTL < 0:
 		return fmt.Errorf("invalid FreeRowTTL %v: must not be negative", c.FreeRowTTL)
-	case c.KeyRetention < 0:
-		return fmt.Errorf("invalid KeyRetention %v: must not be negative", c.KeyRetention)
 	case c.SnapshotBytes < 0:
 		return fmt.Errorf("invalid SnapshotBytes %d: must not be negative", c.SnapshotBytes)
 	case c.MaxVoters < 0 || c.MaxVoters > 0 && c.MaxVoters%2 == 0:

@@ -19,8 +19,10 @@ const (
 	minLiveVoters = 3
 )
 
-// A sweeper proposes time-based changes, such as expiring rows and keys, because the table has no clock. The leader creates
+// A sweeper proposes time-based changes, such as expiring rows, because the table has no clock. The leader creates
 // a new sweeper for each term, so the sweeper's timers restart after an election.
+//
+// It leaves token keys and bans alone, since a wrong clock would erase them. They are removed only when their space is needed.
 type sweeper struct {
 	*Leader
 	term        uint64
@@ -38,7 +40,7 @@ type sweeper struct {
 func (s *sweeper) sweep(ctx context.Context) error {
 	now := s.cfg.Now()
 	for _, step := range []func(context.Context, time.Time) error{
-		s.sweepRows, s.invites.removeExpired, s.sweepKeys, s.sweepBans, s.raiseLevel, s.forgetNodes,
+		s.sweepRows, s.invites.removeExpired, s.raiseLevel, s.forgetNodes,
 	} {
 		if err := step(ctx, now); err != nil {
 			return err
@@ -90,20 +92,6 @@ func (s *sweeper) orphansDue(now time.Time) bool {
 		s.orphansSwept = false
 	}
 	return !s.orphansSwept && now.Sub(s.oldestSince) >= s.cfg.FreeRowTTL
-}
-
-// sweepKeys removes the token keys that have been retired for Config.KeyRetention. All tokens signed with them have expired
-// by then.
-func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
-	for _, k := range s.table.Keys() {
-		if k.Retired == 0 || now.Sub(time.Unix(k.Retired, 0)) < s.cfg.KeyRetention {
-			continue
-		}
-		if _, err := s.proposer.commit(ctx, &placement.RemoveKey{ID: k.ID}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // raiseLevel raises the feature level to the highest that all nodes support, once all have supported it for Config.RaiseLevelAfter. It

@@ -79,13 +79,10 @@ func TestSweepAfterRestart(t *testing.T) {
 			t.Errorf("room %s is there: %v", room, ok)
 		}
 	}
-	if _, ok := l.Key("old"); !ok {
-		t.Error("the key of a lease that has just ended is gone")
-	}
-	clock.Add(49 * time.Hour)
+	clock.Add(365 * 24 * time.Hour)
 	l.must(s.sweep(ctx))
-	if _, ok := l.Key("old"); ok {
-		t.Error("the key of a lease that ended long ago remains")
+	if _, ok := l.Key("old"); !ok {
+		t.Error("the key of an ended lease is gone, so its guests cannot return")
 	}
 	if _, ok := l.Key("new"); !ok {
 		t.Error("the key of the current lease is gone")

@@ -61,14 +61,25 @@ func (s *Config) keyLifetime() time.Duration {
 type tokenKeys struct {
 	cluster  *cluster.Node
 	lifetime time.Duration
+	started  time.Time // of this node
 }
 
+// verifies reports whether a key's tokens may be unexpired. A key retires when its node boots again, which is also when clocks are wrong.
+// So the time of the retirement counts only once this node has run for the lifetime, or if the key's node is revoked.
 func (t tokenKeys) verifies(k *placement.Key) bool {
-	return k.Retired == 0 || time.Since(time.Unix(k.Retired, 0)) < t.lifetime
+	if k.Retired == 0 || time.Since(time.Unix(k.Retired, 0)) < t.lifetime {
+		return true
+	}
+	return time.Since(t.started) < t.lifetime && !t.isRevoked(k.ID)
+}
+
+func (t tokenKeys) isRevoked(kid string) bool {
+	info, _ := t.cluster.Table().NodeInfo(placement.NodeOfKey(kid))
+	return info.Revoked
 }
 
 // find returns the public key with the given ID. If the table lacks it, and it could be that of a node that has just started, find waits
-// up to 3 s for it. It reports false if the key stays unknown, or was retired longer ago than its lifetime.
+// up to 3 s for it. It reports false if the key stays unknown, or no longer verifies tokens.
 func (t tokenKeys) find(kid string) (ed25519.PublicKey, bool) {
 	if k, ok := t.cluster.Table().Key(kid); ok {
 		return k.Public[:], t.verifies(&k)
@@ -79,7 +90,7 @@ func (t tokenKeys) find(kid string) (ed25519.PublicKey, bool) {
 // findRenewing returns the public key with the given ID, however old it is, for the renewal of a login. It reports false if the key's node
 // is revoked: whoever has taken over a node can sign any user's token, and a renewal would turn that into a login without an end.
 func (t tokenKeys) findRenewing(kid string) (ed25519.PublicKey, bool) {
-	if info, _ := t.cluster.Table().NodeInfo(placement.NodeOfKey(kid)); info.Revoked {
+	if t.isRevoked(kid) {
 		return nil, false
 	}
 	return t.cluster.Key(kid)
@@ -96,4 +107,4 @@ func (t tokenKeys) all() map[string]ed25519.PublicKey {
 	return out
 }
 
-func (n *node) tokenKeys() tokenKeys { return tokenKeys{n.cluster, n.cfg.keyLifetime()} }
+func (n *node) tokenKeys() tokenKeys { return tokenKeys{n.cluster, n.cfg.keyLifetime(), n.started} }

@@ -43,3 +43,23 @@ func TestKeyOfARevokedNodeRenewsNoLogin(t *testing.T) {
 		}
 	})
 }
+
+// A boot with a clock that is behind retires the previous key in the distant past.
+func TestKeyThatAWrongClockRetiredStillVerifies(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		keys := tokenKeys{cluster: c.Leader().Get(), lifetime: 48 * time.Hour, started: time.Now()}
+		name := c.Follower().Get().Lease().Node
+		key := &placement.Key{ID: name + ".1", Retired: 1}
+		if !keys.verifies(key) {
+			t.Error("the key is rejected on the strength of one clock reading")
+		}
+
+		if err := keys.cluster.Revoke(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+		if keys.verifies(key) {
+			t.Error("a restart revives the key of a revoked node")
+		}
+	})
+}

@@ -156,6 +156,10 @@ func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 		}
 	}
 
+	if err := h.removeExpiredBan(r.Context(), u); err != nil {
+		return nil, apiError(err)
+	}
+
 	responses, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodForgetUser, forgetRequest{u, h.usage == nil})
 	result := admin.DeletedUser{App: u.App.String(), Ban: banOf(h.cluster.Table(), u), Unresponsive: unresponsive}
 	for _, response := range responses {
@@ -167,6 +171,15 @@ func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 
 	h.log.Info("deleted the data of a user", "app", result.App)
 	return result, nil
+}
+
+// removeExpiredBan takes the user's ID out of the table, which keeps an expired ban until it needs the space.
+func (h *userHandler) removeExpiredBan(ctx context.Context, u appUser) error {
+	ban, exists := h.cluster.Table().ActiveBan(u.App, u.User, 0)
+	if !exists || ban.ActiveAt(time.Now().Unix()) {
+		return nil
+	}
+	return h.cluster.RemoveBan(ctx, u.App, u.User)
 }
 
 type forgetRequest struct {
