@@ -18,6 +18,8 @@ type Identity struct {
 	Renewable bool
 	// Room, if set, restricts the token that [Tokens.Mint] issues to one room. Nodes of 0.4.0 ignore that restriction.
 	Room string
+	// Operator is set for a token from the admin API, which works whichever login methods the app allows.
+	Operator bool
 }
 
 // Verified holds the claims of a verified token: its app, user and expiry, and optionally a room, data for the backend and a server flag.
@@ -33,11 +35,24 @@ type Verified struct {
 	Data []byte
 	// Server reports whether the app's own server has issued the token, and has set its claim "server" to true.
 	Server bool
+	// Operator reports whether the admin API has issued the token.
+	Operator bool
 	// SecretKey is the public key of the app secret that signed the token, or zero if a node signed it.
 	SecretKey [32]byte
 	// Expires is the time in the token's exp claim. Verify accepts the token until Expires plus [Leeway].
 	Expires time.Time
 }
 
+// Method returns the login method that has issued the token, or "" if the app's server or an operator has.
+func (v *Verified) Method() string {
+	if v.Operator || v.Room != "" { // no login yields a token for one room
+		return ""
+	}
+	return v.Type
+}
+
 // IsGuest reports whether the user has logged in anonymously or with a nickname.
-func (id *Identity) IsGuest() bool { return id.Type == TypeAnonymous || id.Type == TypeNickname }
+func (id *Identity) IsGuest() bool { return IsGuestMethod(id.Type) }
+
+// IsGuestMethod reports whether a login method is open to everybody.
+func IsGuestMethod(method string) bool { return method == TypeAnonymous || method == TypeNickname }

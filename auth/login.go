@@ -22,10 +22,12 @@ const (
 )
 
 // LoginConfig lists the login methods of an app, anonymous, nickname, Google and custom OIDC, with their settings. The zero value enables
-// anonymous and nickname logins.
+// none.
 type LoginConfig struct {
-	// Configured is true if the configuration names any login method, even an unsupported method.
-	Configured          bool
+	// Configured is true if the configuration lists any login method, even an unsupported one, or turns guests off.
+	Configured bool
+	// GuestsByDefault asks for [Guests] unless Configured is set. A node sets it for a Hathora backend that lists nothing.
+	GuestsByDefault     bool
 	Anonymous, Nickname bool
 	// Separator joins the words of an anonymous name.
 	Separator string
@@ -54,13 +56,18 @@ type OIDCLogin struct {
 	JWKS string
 }
 
-// Enabled reports whether the app allows the given login method. An app that configures no method allows anonymous and nickname logins.
+// Guests returns the configuration that allows anonymous and nickname logins.
+func Guests() LoginConfig {
+	return LoginConfig{Configured: true, Anonymous: true, Nickname: true, Separator: Separator}
+}
+
+// Enabled reports whether the app allows the given login method.
 func (c *LoginConfig) Enabled(method string) bool {
 	switch method {
 	case TypeAnonymous:
-		return c.Anonymous || !c.Configured
+		return c.Anonymous
 	case TypeNickname:
-		return c.Nickname || !c.Configured
+		return c.Nickname
 	case TypeGoogle:
 		return len(c.Google) > 0
 	}
@@ -84,6 +91,8 @@ type rawLogin struct {
 	Google    json.RawMessage `json:"google"`
 	Email     json.RawMessage `json:"email"`
 	OIDC      json.RawMessage `json:"oidc"`
+
+	GuestsByDefault json.RawMessage `json:"guestsByDefault"`
 }
 
 // isEnabled reports whether a JSON value is present and is neither null nor false.
@@ -114,8 +123,10 @@ func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 		return LoginConfig{}, errors.New("parse login configuration: expected a JSON object")
 	}
 
-	c := LoginConfig{Anonymous: isEnabled(in.Anonymous), Nickname: isEnabled(in.Nickname)}
-	c.Configured = c.Anonymous || c.Nickname || isEnabled(in.Google) || isEnabled(in.Email) || isEnabled(in.OIDC)
+	c := LoginConfig{GuestsByDefault: isEnabled(in.GuestsByDefault)}
+	c.Configured = isEnabled(in.Google) || isEnabled(in.Email) || isEnabled(in.OIDC)
+	c.Anonymous = c.parseGuestMethod(TypeAnonymous, in.Anonymous)
+	c.Nickname = c.parseGuestMethod(TypeNickname, in.Nickname)
 
 	if c.Anonymous {
 		c.parseAnonymous(in.Anonymous)
@@ -133,12 +144,28 @@ func (c *LoginConfig) ignore(format string, args ...any) {
 	c.Ignored = append(c.Ignored, fmt.Sprintf(format, args...))
 }
 
+// parseGuestMethod reports whether a guest method's value turns it on. Only true and an object do, so that "false" or 0 lets nobody in.
+func (c *LoginConfig) parseGuestMethod(method string, raw json.RawMessage) bool {
+	if len(raw) == 0 || string(raw) == "null" {
+		return false
+	}
+
+	c.Configured = true
+	if string(raw) == "true" || raw[0] == '{' {
+		return true
+	}
+	if string(raw) != "false" {
+		c.ignore("%s: expected true, false or an object", method)
+	}
+	return false
+}
+
 func (c *LoginConfig) parseAnonymous(raw json.RawMessage) {
 	var a struct {
 		Separator *string `json:"separator"`
 	}
 	c.Separator = Separator
-	// A value that is not an object, such as true, enables anonymous logins with the default separator.
+	// The value true enables anonymous logins with the default separator.
 	if json.Unmarshal(raw, &a) != nil || a.Separator == nil {
 		return
 	}

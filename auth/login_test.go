@@ -18,7 +18,7 @@ func TestParseLogin(t *testing.T) {
 		`{"anonymous":{"separator":""}}`:        {Configured: true, Anonymous: true},
 		`{"anonymous":{}}`:                      {Configured: true, Anonymous: true, Separator: "-"},
 		`{"anonymous":true}`:                    {Configured: true, Anonymous: true, Separator: "-"},
-		`{"anonymous":false,"nickname":null}`:   {},
+		`{"anonymous":false,"nickname":null}`:   {Configured: true},
 		`{"nickname":{}}`:                       {Configured: true, Nickname: true},
 		`{"google":{"clientId":"g"},"other":7}`: {Configured: true, Google: []string{"g"}},
 		`{"email":{"secretApiKey":"k"}}`:        {Configured: true},
@@ -60,6 +60,8 @@ func TestInvalidConfigDisablesLoginMethods(t *testing.T) {
 		many[i] = fmt.Sprintf(`"i%d":{"issuer":"https://i","clientId":"c"}`, i)
 	}
 	for name, in := range map[string]string{
+		"guests as text":   `{"anonymous":"false"}`,
+		"guests a number":  `{"nickname":0}`,
 		"google bare":      `{"google":{}}`,
 		"google a number":  `{"google":7}`,
 		"oidc a list":      `{"oidc":[]}`,
@@ -105,12 +107,14 @@ func TestEnabled(t *testing.T) {
 		return c
 	}
 	for in, want := range map[string]string{
-		"":                               "anonymous nickname",
-		"{}":                             "anonymous nickname",
-		`{"anonymous":{}}`:               "anonymous",
-		`{"nickname":{}}`:                "nickname",
-		`{"google":{"clientId":"c"}}`:    "google",
-		`{"email":{"secretApiKey":"k"}}`: "",
+		"":                                    "",
+		"{}":                                  "",
+		`{"anonymous":false}`:                 "",
+		`{"anonymous":false,"nickname":true}`: "nickname",
+		`{"anonymous":{}}`:                    "anonymous",
+		`{"nickname":{}}`:                     "nickname",
+		`{"google":{"clientId":"c"}}`:         "google",
+		`{"email":{"secretApiKey":"k"}}`:      "",
 		`{"oidc":{"acme":{"issuer":"https://i","clientId":"c"}}}`: "acme",
 	} {
 		c := parse(in)

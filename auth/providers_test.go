@@ -202,7 +202,7 @@ func TestWordsAreDistinctAndPlain(t *testing.T) {
 func TestNickname(t *testing.T) {
 	rig := newProviderRig(t, nil)
 	login := func(name string) (Identity, error) {
-		return rig.Login(context.Background(), LoginRequest{Method: TypeNickname, Nickname: name})
+		return rig.Login(context.Background(), LoginRequest{Method: TypeNickname, Config: Guests(), Nickname: name})
 	}
 	a, err := login("Zoë")
 	if err != nil || a.Type != TypeNickname || a.Name != "Zoë" || len(a.ID) != 13 {
@@ -224,7 +224,7 @@ func TestNickname(t *testing.T) {
 
 func TestLoginNotConfigured(t *testing.T) {
 	rig := newProviderRig(t, nil)
-	for _, method := range []string{"google", "email", "acme", "", "nosuch"} {
+	for _, method := range []string{"anonymous", "nickname", "google", "email", "acme", "", "nosuch"} {
 		if _, err := rig.Login(context.Background(), LoginRequest{Method: method}); !errors.Is(err, ErrLoginDisabled) {
 			t.Errorf("%q: %v", method, err)
 		}
@@ -246,7 +246,7 @@ func TestProvidersConfigRefused(t *testing.T) {
 func TestProvidersCollect(t *testing.T) {
 	issuer := newTestIssuer(t)
 	rig := newProviderRig(t, issuer)
-	_, _ = rig.Login(context.Background(), LoginRequest{Method: TypeAnonymous})
+	_, _ = rig.Login(context.Background(), LoginRequest{Method: TypeAnonymous, Config: Guests()})
 	_, _ = rig.Login(context.Background(), LoginRequest{Method: TypeGoogle})
 	_, _ = rig.loginGoogle("x")
 	issuer.setHandler(http.NotFound)

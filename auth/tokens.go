@@ -181,8 +181,11 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 // Verification is the most expensive part of a join.
 func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Time) {
 	e := cachedToken{
-		verified: Verified{App: app, ID: id.ID, Type: id.Type, Name: id.Name, Room: id.Room, Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0)},
-		kid:      t.cfg.KeyID,
+		verified: Verified{
+			App: app, ID: id.ID, Type: id.Type, Name: id.Name, Room: id.Room, Operator: id.Operator,
+			Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0),
+		},
+		kid: t.cfg.KeyID,
 	}
 	copy(e.key[:], t.cfg.Private.Public().(ed25519.PublicKey))
 	t.cache.put(sha256.Sum256(token), e)
@@ -209,6 +212,9 @@ func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) 
 	if id.Room != "" {
 		p = append(appendPair(p, "room", id.Room), ',')
 	}
+	if id.Operator {
+		p = append(p, `"operator":true,`...)
+	}
 	if id.Renewable && id.Room == "" { // a renewed token would open all rooms
 		p = append(p, `"renewable":true,`...)
 	}
@@ -228,8 +234,9 @@ type claims struct {
 	Name string          `json:"name"`
 	Room string          `json:"room"`
 	Data json.RawMessage `json:"data"`
-	// Server and Renewable hold the claims that mark an app server's token and a guest's renewable token. They are raw JSON, because an
-	// app may use these names for claims of its own, with any type.
+	// These claims mark an app server's token, an operator's token and a guest's renewable token. They are raw JSON, because an app may
+	// use these names for claims of its own, with any type.
+	Operator  json.RawMessage `json:"operator"`
 	Server    json.RawMessage `json:"server"`
 	Renewable json.RawMessage `json:"renewable"`
 
@@ -244,6 +251,8 @@ func (c *claims) validate() (v Verified, ok bool) {
 	}
 
 	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Room: c.Room, Expires: c.ExpiresAt.Time}
+	v.Operator = c.kid != "" && string(c.Operator) == "true"
+
 	// Without a key ID, the app's own server has issued the token. Its user ID is then the sub claim, and it has no login type. Only such
 	// a token's "server" and "data" claims are used.
 	if c.kid == "" {

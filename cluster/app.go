@@ -20,6 +20,9 @@ import (
 func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.Secret, s placement.AppSettings) error {
 	err := checkSettings(&s)
 	if err == nil {
+		err = p.forgetGuestApp(ctx, app)
+	}
+	if err == nil {
 		set := placement.SetApp{App: app, Secrets: []placement.Secret{secret}, Settings: s}
 		err = outcomeError(p.commitOnce(ctx, set.Command()))
 	}

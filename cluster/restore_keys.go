@@ -82,6 +82,9 @@ func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Co
 		if strings.HasPrefix(r.Name, inviteRecordPrefix+"/") {
 			continue
 		}
+		if strings.HasPrefix(r.Name, placement.GuestAppsRecord) { // not encrypted
+			continue
+		}
 
 		sealed := SealedRecord{r.Name, trust.SealingKeyID(r.Data)}
 		if k.current == nil {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/edge/entrance"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -137,6 +138,35 @@ func TestRemovedSecretClosesOnlyTheSessionsThatItSigned(t *testing.T) {
 		// The token was verified before the removal.
 		if _, _, refusal := edge.joinSignedBy(secret); refusal == nil || refusal.Code != wire.CodeTokenExpired {
 			t.Errorf("a late join got %v, want code 4401", refusal)
+		}
+	})
+}
+
+func TestLoginMethodThatIsTurnedOffClosesItsSessions(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		edge.r.env.LoginEnabled = apps.NewLogins(edge.r.env.Table, true).LoginEnabled
+		join := func(method string) (*fakeOut, entrance.Session, *entrance.Refusal) {
+			out := &fakeOut{}
+			q := plainJoin(secret, 7, method, out)
+			q.Grant = entrance.NewGrant([32]byte{}, method)
+			session, refusal := edge.r.Join(edge.ctx, q)
+			return out, session, refusal
+		}
+		owner.attachBackend(tunnel.Native, secret, "a")
+		anonymous, anonymousSession, _ := join("anonymous")
+		nickname, nicknameSession, _ := join("nickname")
+
+		edge.placer.apply(&placement.Register{
+			App: wire.AppIDOf(secret), BackendName: "release 2", Node: owner.placer.node, Login: []byte(`{"nickname":true}`),
+		})
+		synctest.Wait()
+		checkReceived(t, "the anonymous guest", anonymous.takeFrames(), "registered; closed 4401 "+string(entrance.ErrLoginOff))
+		checkReceived(t, "the guest with a nickname", nickname.takeFrames(), "registered")
+		anonymousSession.Leave(false)
+		nicknameSession.Leave(false)
+
+		if _, _, refusal := join("anonymous"); refusal == nil {
+			t.Error("a join whose token was verified earlier got in")
 		}
 	})
 }

@@ -53,6 +53,8 @@ type Deps struct {
 	Lease *lease.Deadline
 	// Names, if set, learns the name of each room that this node's clients or backends use.
 	Names *roomnames.Directory
+	// LoginEnabled reports whether an app allows a login method. It must not block, and is required if any join's grant has a method.
+	LoginEnabled func(app wire.AppID, method string) bool
 	// Gate, if set, can turn new clients and tunnels away.
 	Gate Gate
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
@@ -124,6 +126,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e.Tunnel.Traces = true
 	e.Slots = deps.Slots
 	e.Names = cmp.Or(deps.Names, new(roomnames.Directory))
+	e.LoginEnabled = deps.LoginEnabled
 	e.Gate = cmp.Or(deps.Gate, e.Gate)
 
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {

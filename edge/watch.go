@@ -19,6 +19,7 @@ func (r *Router) watch(ctx context.Context) {
 	table := r.env.Table
 	index := r.startIndex
 	var changes []placement.Change
+	logins := loginWatch{}
 
 	for {
 		// Take the channel before reading the changes, so that a change in between still wakes the loop.
@@ -27,6 +28,7 @@ func (r *Router) watch(ctx context.Context) {
 		var complete bool
 		changes, complete = table.Changes(index, changes[:0])
 		if !complete {
+			clear(logins)
 			r.env.CallWithRecover(r.reconcileAll)
 		}
 		if slices.ContainsFunc(changes, mayRemoveSecret) {
@@ -36,7 +38,7 @@ func (r *Router) watch(ctx context.Context) {
 			r.env.CallWithRecover(func() { r.applyChange(&changes[i]) })
 			latest = max(latest, changes[i].Index)
 		}
-		r.env.CallWithRecover(func() { r.enforceAccess(changes) })
+		r.env.CallWithRecover(func() { r.enforceAccess(changes, logins) })
 		index = latest
 
 		for id, app := range r.changed.take() {
@@ -78,10 +80,10 @@ func (r *Router) applyChange(c *placement.Change) {
 	}
 }
 
-// enforceAccess disconnects the clients that have lost their access, in each app that has a new ban, secrets or settings in changes. It
-// scans the rooms only once, regardless of the number of changes.
-func (r *Router) enforceAccess(changes []placement.Change) {
-	apps := map[wire.AppID]bool{}
+// enforceAccess disconnects the clients that have lost their access, in each app that has a new ban, secrets, settings or login methods
+// in changes. It scans the rooms only once, regardless of the number of changes.
+func (r *Router) enforceAccess(changes []placement.Change, logins loginWatch) {
+	apps := logins.changedApps(r.env.Table, changes)
 	for i := range changes {
 		if changes[i].Kind == placement.UserBanned || changes[i].Kind == placement.AppChanged {
 			apps[changes[i].App] = true

@@ -87,6 +87,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	n.warnOfIgnoredProfile()
 
 	p := &dataPlane{apps: s.appPolicy(n.cluster.Table())}
+	p.apps.Logins = apps.NewLogins(n.cluster.Table(), n.dev != nil)
 	p.initOverloadControl(n.log)
 	p.memory = memory.NewBudget(s.bufferMemory())
 	p.tunnels = &tunnel.Counters{}
@@ -172,6 +173,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	deps.OnHold = n.events.Held
 	deps.OnProcess = n.processes.Receive
 	deps.Names = &n.names
+	deps.LoginEnabled = p.apps.LoginEnabled
 
 	p.moves = moves.NewDispatcher(n.cluster, n.log)
 	deps.Follow = p.moves.Follow
@@ -209,7 +211,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	s := n.cfg
 	isListed := n.cluster.Table().IsListed
 	apiConfig := api.Config{Listed: s.Apps == "listed", PublicURL: s.PublicURL, LoginsPerSecond: float64(s.LimitLoginsPerIP)}
-	verifier := entrance.TokenVerifier{Tokens: n.hooks.WrapTokens(p.tokens), CheckKeys: n.checkClusterReady}
+	verifier := entrance.TokenVerifier{Tokens: n.hooks.WrapTokens(p.tokens), CheckKeys: n.checkClusterReady, LoginEnabled: p.apps.LoginEnabled}
 	admitter := &entrance.Admitter{Auth: verifier, Policy: p.apps.Limits}
 	public := api.Deps{
 		Admitter: admitter, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps,

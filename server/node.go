@@ -111,6 +111,10 @@ func (n *node) start(ctx context.Context) error {
 	n.webhooks.Refresh(ctx)
 	run.start(ctx, "replication", n.spread.Run) // stops after the components that write records
 
+	if err := n.cluster.RecordGuestApps(ctx); err != nil {
+		return err
+	}
+
 	n.awaitsApp.Store(n.cfg.declaredApp != nil)
 	p, err := n.initAfterJoin()
 	if err != nil {

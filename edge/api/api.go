@@ -163,6 +163,9 @@ func (a *API) authenticateUser(r *http.Request, app wire.AppID, refused *problem
 	if errors.Is(err, entrance.ErrOneRoom) {
 		return entrance.Claims{}, refused.withMessage("The token is valid for only one room. This request needs a token that was issued without a room.")
 	}
+	if errors.Is(err, entrance.ErrLoginOff) {
+		return entrance.Claims{}, refused.withMessage("%v.", err)
+	}
 	if err != nil {
 		return entrance.Claims{}, refused
 	}

@@ -132,7 +132,7 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 		t.Fatal(err)
 	}
 	r := &testAPI{
-		t: t, clock: testenv.NewClock(time.Unix(1_800_000_000, 0)), rooms: &testRooms{}, apps: &testApps{max: 1 << 20}, log: &bytes.Buffer{},
+		t: t, clock: testenv.NewClock(time.Unix(1_800_000_000, 0)), rooms: &testRooms{}, apps: &testApps{max: 1 << 20, login: auth.Guests()}, log: &bytes.Buffer{},
 	}
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(r.log, os.Stderr), &slog.HandlerOptions{Level: slog.LevelDebug}))
 	tokens, err := auth.NewTokens(auth.Config{
@@ -169,7 +169,8 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 }
 
 func (r *testAPI) verifier(tokens entrance.Tokens) entrance.TokenVerifier {
-	return entrance.TokenVerifier{Tokens: tokens, CheckKeys: func() error { return r.ready }}
+	loginEnabled := func(_ wire.AppID, method string) bool { return r.apps.login.Enabled(method) }
+	return entrance.TokenVerifier{Tokens: tokens, CheckKeys: func() error { return r.ready }, LoginEnabled: loginEnabled}
 }
 
 // do sends a request to the API and returns the recorded response. The header arguments alternate between names and values.

@@ -43,7 +43,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 
 	q := auth.LoginRequest{App: app.String(), Method: r.PathValue("method"), Config: a.deps.Apps.Login(app)}
 	if !q.Config.Enabled(q.Method) {
-		return problemDisabled
+		return loginDisabled(q.Method)
 	}
 
 	body, err := readBody(w, r, loginLimit, nil)
@@ -75,7 +75,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 // handleRenew exchanges a guest's token for a new one of the same user. A nickname in the body renames the user. It refuses the renewal if
 // the address exceeds its login rate, or if the app has disabled the user's login method.
 //
-// A client discards its identity after problemNotRenewable or problemDisabled, so a temporary failure must never cause either.
+// A client replaces its identity after problemNotRenewable, so a temporary failure must never cause that.
 func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	if err := a.chargeLogin(r); err != nil {
 		return err
@@ -97,16 +97,28 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if len(in.Nickname) > auth.MaxNickname || !utf8.ValidString(in.Nickname) {
 		return problemNickname
 	}
+
+	config := a.deps.Apps.Login(app)
+	if !config.Enabled(id.Type) {
+		return loginDisabled(id.Type)
+	}
 	if in.Nickname != "" {
 		id.Type = auth.TypeNickname
 		id.Name = in.Nickname
 	}
-
-	// Check the login method only now, because a nickname in the body may have changed the user's type.
-	if config := a.deps.Apps.Login(app); !config.Enabled(id.Type) {
-		return problemDisabled
+	if !config.Enabled(id.Type) {
+		return loginDisabled(id.Type)
 	}
 	return a.writeToken(w, app, id)
+}
+
+// loginDisabled returns problemDisabled, with the exact setting to add if the method is a guest's.
+func loginDisabled(method string) *problem {
+	if !auth.IsGuestMethod(method) {
+		return problemDisabled
+	}
+	return problemDisabled.withMessage("The app does not allow %[1]s logins. To allow them, add `login: { %[1]s: true }` to the backend's "+
+		"options, or run `trunkline apps set APP --login FILE`.", method)
 }
 
 // renewableGuest verifies the guest token of a renewal request, and returns its user. It fails if the token is invalid, or if that user is

@@ -205,7 +205,7 @@ func TestUsers(t *testing.T) {
 		return v
 	}
 	nick := login(testApp, "nickname", `{"nickname":"Zoë"}`)
-	r.apps.login = auth.LoginConfig{Configured: true, Anonymous: true, Separator: "."}
+	r.apps.login = auth.LoginConfig{Configured: true, Anonymous: true, Nickname: true, Separator: "."}
 	anon := login(testApp, "anonymous", "")
 	r.deps.Logins.Put(testApp.String(), auth.Identity{Type: "google", ID: "both", Name: "A", Email: "canary@example.org"})
 	r.deps.Logins.Put(otherApp.String(), auth.Identity{Type: "google", ID: "both", Name: "B"})

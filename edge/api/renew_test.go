@@ -73,6 +73,28 @@ func TestRenewalRefuses(t *testing.T) {
 	checkResponse(t, "disabled", r.renew(ann, ""), 404, "login_disabled")
 	checkResponse(t, "a nickname while those are disabled", r.renew(anonymous, `{"nickname": "Ann"}`), 404, "login_disabled")
 	checkResponse(t, "still enabled", r.renew(anonymous, ""), 200, "")
+
+	r.apps.login = auth.LoginConfig{Configured: true, Nickname: true}
+	checkResponse(t, "a nickname for a disabled token", r.renew(anonymous, `{"nickname": "Ann"}`), 404, "login_disabled")
+}
+
+func TestTokenIsRejectedWhileItsMethodIsOff(t *testing.T) {
+	r := newTestAPI(t, nil)
+	token, user := r.tokenIn(r.do("POST", "/"+testApp.String()+"/login/anonymous", renewable))
+	lookUp := func() *httptest.ResponseRecorder {
+		return r.do("GET", "/"+testApp.String()+"/users/"+user.ID, "", "Authorization", token)
+	}
+
+	r.apps.login = auth.LoginConfig{}
+	for _, w := range []*httptest.ResponseRecorder{lookUp(), r.renew(token, "")} {
+		if w.Code < 400 || !strings.Contains(w.Body.String(), "--login") {
+			t.Errorf("got %d %s, want a rejection that names the fix", w.Code, w.Body)
+		}
+	}
+
+	r.apps.login = auth.Guests()
+	checkResponse(t, "on again", lookUp(), 200, "")
+	checkResponse(t, "renewal", r.renew(token, ""), 200, "")
 }
 
 type tokensWithoutKeys struct{ Tokens }

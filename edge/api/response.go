@@ -38,7 +38,7 @@ var (
 	problemInternal    = &problem{500, "internal", "Internal error. See the node's log for details.", 0}
 	problemApp         = &problem{404, "app_not_found", "Unknown app. An app ID has 64 hexadecimal digits. An operator may have to run `trunkline apps create` first.", 0}
 	problemRegister    = &problem{403, "apps_listed", "This cluster accepts only listed apps. Ask its operator to run `trunkline apps create`.", 0}
-	problemDisabled    = &problem{404, "login_disabled", "This login method is unknown or disabled for the app. Enable it in the backend's login configuration.", 0}
+	problemDisabled    = &problem{404, "login_disabled", "This login method is unknown or disabled for the app. List it in the backend's `login` option, or with `trunkline apps set APP --login FILE`.", 0}
 	problemRate        = &problem{429, "too_many_requests", "This address has reached its limit of logins per second (--limit-logins-per-ip). Try again later.", 1}
 	problemJSON        = &problem{400, "malformed_json", "The request body is not valid JSON for this endpoint.", 0}
 	problemNickname    = &problem{400, "bad_nickname", "The nickname must be at most 128 bytes of UTF-8.", 0}
@@ -66,7 +66,7 @@ var (
 	problemUnhealthy   = &problem{503, "unhealthy", "The app is unavailable.", 0}
 	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled or timed out. Try again.", 1}
 
-	problemNotRenewable = &problem{401, "not_renewable", "Only a guest's token for this app can be renewed, if its login set 'renewable', and until 30 days after its expiry. Log in again.", 0}
+	problemNotRenewable = &problem{401, "not_renewable", "Only a guest's token for this app can be renewed, and only if its login set 'renewable'. Log in again.", 0}
 
 	problemVersionLength    = &problem{400, "bad_backend_version", "The backendVersion must be at most 64 bytes.", 0}
 	problemRegion           = &problem{400, "bad_region", "The region must be at most 64 bytes of printable text.", 0}

@@ -5,9 +5,7 @@ package apps
 import (
 	"cmp"
 	"crypto/ed25519"
-	"encoding/json"
 
-	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -20,6 +18,8 @@ const MaxMessageLimit = 15 << 20
 // table with the node's defaults.
 type Policy struct {
 	Table *placement.Table
+	// Logins may be nil if the caller looks up no login methods.
+	*Logins
 	// Open allows any app to use the node, even if no operator has created the app.
 	Open bool
 	// NodeMaxMessage and NodeMaxBody are the node's --max-message and --max-body, or 0 if the operator has not set them.
@@ -37,19 +37,6 @@ func (p Policy) Limits(app wire.AppID) (allowed bool, maxMessage int) {
 func (p Policy) Allowed(app wire.AppID) bool {
 	allowed, _ := p.Limits(app)
 	return allowed
-}
-
-// Login returns the app's parsed login configuration from the table. If that is invalid, the result disables all logins.
-func (p Policy) Login(app wire.AppID) auth.LoginConfig { return parseLogin(p.Table.Login(app)) }
-
-// parseLogin parses a login configuration and fails closed: invalid input disables all logins. The zero LoginConfig would
-// instead allow anonymous and nickname logins.
-func parseLogin(raw json.RawMessage) auth.LoginConfig {
-	cfg, err := auth.ParseLogin(raw)
-	if err != nil {
-		return auth.LoginConfig{Configured: true}
-	}
-	return cfg
 }
 
 // HasSecret reports whether secret is one of the secrets that the table lists for the app. For an unlisted app, p.Open must be set and the

@@ -253,7 +253,7 @@ func (hs *handshake) requestAgentRoom(admitted entrance.Admission, escapedRoom s
 		return
 	}
 	hs.c.room = name
-	hs.c.expiry = newFixedExpiry(admitted.Expires, nil)
+	hs.c.expiry = newFixedExpiry(admitted.Grant, admitted.Expires, nil)
 	hs.requestRoom(admitted, room, "agent")
 }
 
@@ -267,7 +267,7 @@ func (hs *handshake) requestAdmittedRoom(admitted request.Admitted, out entrance
 	c.name = join.Name
 	c.room = join.RoomText()
 	c.maxMessage = int32(admitted.MaxMessage)
-	c.expiry = newFixedExpiry(admitted.Expires, admitted.Login)
+	c.expiry = newFixedExpiry(join.Grant, admitted.Expires, admitted.Login)
 
 	join.Transport = wire.AgentTransport
 	join.RTT = hs.pc.RTT()

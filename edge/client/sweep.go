@@ -103,8 +103,12 @@ func newTokenExpiry(claims *entrance.Claims, room wire.RoomID) *tokenExpiry {
 	return t
 }
 
-// newFixedExpiry returns the expiry of a plain WebSocket client, which has no way to send a new token.
-func newFixedExpiry(expires time.Time, login *request.Login) *tokenExpiry {
+// newFixedExpiry returns the expiry of a plain WebSocket client, which has no way to send a new token. It returns nil for a guest:
+// anyone can get another such token, so its expiry would only interrupt the player.
+func newFixedExpiry(grant entrance.Grant, expires time.Time, login *request.Login) *tokenExpiry {
+	if grant.IsGuest() {
+		return nil
+	}
 	t := &tokenExpiry{login: login}
 	t.set(expires)
 	return t

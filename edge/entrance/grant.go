@@ -1,6 +1,10 @@
 package entrance
 
-import "unique"
+import (
+	"unique"
+
+	"github.com/trunkline-edge/trunkline/auth"
+)
 
 // Grant is what has let a client in, and can be withdrawn while the client is connected: an app's secret or a login method. It is interned,
 // so it costs a session one word. Grants can be compared with ==. The zero value is never withdrawn.
@@ -31,3 +35,6 @@ func (g Grant) SecretKey() ([32]byte, bool) {
 
 // Login returns the login method that issued the token, or "" if none did.
 func (g Grant) Login() string { return g.value().login }
+
+// IsGuest reports whether the token comes from a login method that is open to everybody.
+func (g Grant) IsGuest() bool { return auth.IsGuestMethod(g.Login()) }

@@ -17,10 +17,15 @@ type Tokens interface {
 type TokenVerifier struct {
 	Tokens    Tokens       // never nil
 	CheckKeys func() error // fails while the node may lack a new signing key; never nil
+	// LoginEnabled reports whether an app allows a login method. It must not block, and is never nil.
+	LoginEnabled func(app wire.AppID, method string) bool
 }
 
-// Verify returns the claims of a signed token, or the reason for its rejection. If the token's key is unknown while the node may lack a new
-// key, it returns ErrKeysOutdated.
+// ErrLoginOff rejects a token whose login method the app does not list.
+const ErrLoginOff TokenError = "The token's login method is off; list it in the backend's login option, or with 'trunkline apps set --login'"
+
+// Verify returns the claims of a signed token, or the reason for its rejection. If the token's key is unknown or its login method is
+// off while the node's table may be stale, it returns ErrKeysOutdated.
 func (v TokenVerifier) Verify(token []byte) (Claims, error) {
 	got, err := v.Tokens.Verify(token)
 	if errors.Is(err, auth.RefusedKey) && v.CheckKeys() != nil {
@@ -33,9 +38,17 @@ func (v TokenVerifier) Verify(token []byte) (Claims, error) {
 	if err != nil {
 		return Claims{}, fmt.Errorf("parse token audience: %w", err)
 	}
+
+	method := got.Method()
+	if method != "" && !v.LoginEnabled(app, method) {
+		if v.CheckKeys() != nil {
+			return Claims{}, ErrKeysOutdated
+		}
+		return Claims{}, ErrLoginOff
+	}
 	return Claims{
 		App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server,
-		Grant: NewGrant(got.SecretKey, got.Type),
+		Grant: NewGrant(got.SecretKey, method),
 	}, nil
 }
 

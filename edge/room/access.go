@@ -12,6 +12,8 @@ import (
 // refusalSecretRemoved has the code after which a client tries a new token.
 var refusalSecretRemoved = &entrance.Refusal{Code: wire.CodeTokenExpired, Reason: "The secret that signed the token was removed; get a new token"}
 
+var refusalLoginOff = &entrance.Refusal{Code: wire.CodeTokenExpired, Reason: string(entrance.ErrLoginOff)}
+
 // checkAccess returns a refusal if the table denies the caller its app. Bans never apply to the app's servers, whose user ID a player may
 // have too.
 func (c *caller) checkAccess() *entrance.Refusal {
@@ -27,6 +29,10 @@ func (c *caller) checkAccess() *entrance.Refusal {
 
 // checkGrant returns a refusal if the app has withdrawn the grant.
 func (g *Registry) checkGrant(id wire.AppID, grant entrance.Grant) *entrance.Refusal {
+	if method := grant.Login(); method != "" && !g.env.LoginEnabled(id, method) {
+		return refusalLoginOff
+	}
+
 	key, isSignedByApp := grant.SecretKey()
 	if !isSignedByApp {
 		return nil

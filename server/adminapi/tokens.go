@@ -26,11 +26,12 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 
 	id := auth.Identity{Type: auth.TypeNickname, ID: req.User, Name: cmp.Or(req.Name, req.User)}
 	if req.User == "" {
-		if id, err = h.providers.Login(r.Context(), auth.LoginRequest{Method: auth.TypeAnonymous}); err != nil {
+		if id, err = h.providers.Login(r.Context(), auth.LoginRequest{Method: auth.TypeAnonymous, Config: auth.Guests()}); err != nil {
 			return nil, err
 		}
 	}
 	id.Room = req.Room
+	id.Operator = true
 
 	var token string
 	if h.dev != nil && app == h.devApp {

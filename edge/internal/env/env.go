@@ -41,6 +41,9 @@ type Env struct {
 	VersionUse VersionUse
 	Names      *roomnames.Directory // nil remembers no name
 
+	// LoginEnabled reports whether an app allows a login method. It does not block.
+	LoginEnabled func(app wire.AppID, method string) bool
+
 	// Draining is set while the node rejects new clients and tunnels.
 	Draining atomic.Bool
 	// Stopping is set in the last step of a shutdown. From then on, a lost tunnel starts no grace period, so its backend keeps its rooms.
