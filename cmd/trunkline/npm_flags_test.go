@@ -2,42 +2,79 @@ package main
 
 import (
 	"encoding/json"
+	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// runNPM runs a command line in a project with the starter's script names, and returns what trunkline would get from the real npm.
-func runNPM(t *testing.T, npmrc, line string) (args, environ []string) {
+// npmReport is what the command got from npm, and its verdict.
+type npmReport struct {
+	Environ []string
+	Error   string
+}
+
+// TestScriptOfNPM stands in for the command in the scripts of runNPM, because the check reads the environments of its ancestors.
+func TestScriptOfNPM(t *testing.T) {
+	path := os.Getenv("NPM_REPORT")
+	if path == "" {
+		return
+	}
+	term, report := newTestCLI(""), npmReport{Environ: os.Environ()}
+	term.environ = report.Environ
+	parser, _ := newParser(new(commands), &term.cli)
+	if err := checkNPMFlags(t.Context(), &term.cli, parser.Model.Node, flag.Args()); err != nil {
+		report.Error = err.Error()
+	}
+	text, _ := json.Marshal(report)
+	testenv.Check(t, os.WriteFile(path, text, 0o600))
+}
+
+// runNPM runs a command line in a project with the starter's script names. The project has the same scripts in the workspace "member",
+// and in the separate project "inner".
+func runNPM(t *testing.T, npmrc, line string) (report npmReport) {
 	t.Helper()
 	testenv.NeedTools(t, "npm", "sh")
-	dir, scripts := t.TempDir(), map[string]string{"passes": "node report.js deploy --file=$npm_config_file"}
+	self, err := os.Executable()
+	testenv.Check(t, err)
+	program := fmt.Sprintf("%q -test.run TestScriptOfNPM ", self)
+	scripts := map[string]string{
+		"passes": program + "deploy --file=$npm_config_env.yaml",
+		"outer":  "cd inner && npm run deploy",
+		"ci":     "sh ci.sh",
+		"sets":   "npm_config_arch=x64 npm run deploy",
+	}
 	for _, command := range []string{"deploy", "rollback", "restore", "upgrade", "version", "live status", "live logs", "live console", "live admin"} {
-		scripts[strings.TrimPrefix(command, "live ")] = "node report.js " + command
+		scripts[strings.TrimPrefix(command, "live ")] = program + command
 	}
-	manifest, _ := json.Marshal(map[string]any{"scripts": scripts})
-	const report = `require("fs").writeFileSync("report.json",
-		JSON.stringify([process.argv.slice(2), Object.entries(process.env).map((pair) => pair.join("="))]))`
-	for name, text := range map[string]string{"package.json": string(manifest), "report.js": report, ".npmrc": "update-notifier=false\n" + npmrc} {
-		testenv.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
-	}
+	manifest, _ := json.Marshal(map[string]any{"scripts": scripts, "workspaces": []string{"member"}})
+	dir := t.TempDir()
+	testenv.Check(t, os.CopyFS(dir, fstest.MapFS{
+		"package.json":        {Data: manifest},
+		"member/package.json": {Data: manifest},
+		"inner/package.json":  {Data: manifest},
+		".npmrc":              {Data: []byte(npmrc)},
+	}))
 
+	path := filepath.Join(dir, "report.json")
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", line)
-	cmd.Dir, cmd.Env = dir, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir()}
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "NPM_REPORT=" + path, "npm_config_update_notifier=false"}
 	out, err := cmd.CombinedOutput()
-	text, _ := os.ReadFile(filepath.Join(dir, "report.json"))
-	var got [2][]string
-	if err != nil || json.Unmarshal(text, &got) != nil {
+	text, _ := os.ReadFile(path)
+	if err != nil || json.Unmarshal(text, &report) != nil {
 		t.Fatalf("%s: %v\n%s", line, err, out)
 	}
-	return got[0], got[1]
+	return report
 }
 
 func TestCommandStopsIfNPMKeptItsFlag(t *testing.T) {
@@ -62,14 +99,19 @@ func TestCommandStopsIfNPMKeptItsFlag(t *testing.T) {
 		"npm run admin rooms delete a:1 --yes":                "npm run admin -- rooms delete a:1 --yes",
 		"CI=true npm run admin rebalance --dry-run":           "npm run admin -- rebalance --dry-run",
 		"npm run admin store list --store=postgres://a:b@c/d": "npm run admin -- ... --store DIR|URL",
+		"CI=true npm run deploy --force":                      "npm run deploy -- --force",
+		"npm run deploy --dryrun":                             "npm run deploy -- ...",
+		"npm run deploy --env=staging -- --skip-tests":        "npm run deploy -- ...",
+		"npm run restore --fiel=staging.yaml":                 "npm run restore -- ...",
+		"npm run rollback --tag=staging":                      "npm run rollback -- ...",
+		"npm run deploy -n":                                   "npm run deploy -- ...",
+		"npm run outer --dryrun":                              "npm run deploy -- ...",
+		"npm_config_env=a npm run deploy --env=b":             "npm run deploy -- ...",
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
-			term := newTestCLI("")
-			var args []string
-			args, term.environ = runNPM(t, "timeout=60000", line)
-			if status := runCLI(t, term, args...); status != exitUsage || !strings.Contains(term.err.String(), "\n  "+want+"\n") {
-				t.Errorf("got status %d and %s", status, &term.err)
+			if got := runNPM(t, "timeout=60000", line).Error; !strings.Contains(got, "\n  "+want+"\n") {
+				t.Errorf("got %q", got)
 			}
 		})
 	}
@@ -80,9 +122,18 @@ func TestHealthyNPMRunIsNotRejected(t *testing.T) {
 	for _, c := range []struct{ npmrc, line string }{
 		{"", "npm run --silent deploy -- --file=staging.yaml --force"},
 		{"", "npm --prefix . run admin -- store list"},
-		{"", "npm run passes --file=staging.yaml"},
+		{"", "npm run passes --env=staging"},
 		{"", "npm run version --json"},
-		{"", "npm exec --yes --force -- node report.js deploy"},
+		{"", "npm exec --yes --force -- npm run deploy"},
+		{"", "export npm_config_python=python3 npm_config_build_from_source=true; npm run outer"},
+		{"", "npm run sets"},
+		{"", "echo 'export npm_config_arch=x64; npm run deploy; true' >ci.sh; npm run ci"},
+		{"save-exact=true", "npm run outer"},
+		{"save-exact=true", "npm run deploy --workspace member"},
+		{"save-exact=true", "cd member; npm run deploy"},
+		{"", "echo save-exact=true >member/.npmrc; npm run deploy --prefix member"},
+		{"", `printf 'email=a@example.com\nsass_binary_site=${HOME}\nomit[]=dev\nomit[]=peer' >~/.npmrc; npm run deploy`},
+		{"", "echo Engine-Strict=false >~/global; npm run deploy --globalconfig ~/global"},
 		{"", "NPM_CONFIG_FORCE=true npm run deploy"},
 		{"", "CI=true npm_config_force=true npm run deploy"},
 		{"", "CI=true npm_config_yes=true npm run admin -- rooms delete a"},
@@ -92,16 +143,14 @@ func TestHealthyNPMRunIsNotRejected(t *testing.T) {
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			t.Parallel()
-			term := newTestCLI("")
-			var args []string
-			args, term.environ = runNPM(t, c.npmrc, c.line)
-			parser, _ := newParser(new(commands), &term.cli)
-			testenv.Check(t, checkNPMFlags(t.Context(), &term.cli, parser.Model.Node, args))
+			if got := runNPM(t, c.npmrc, c.line).Error; got != "" {
+				t.Error(got)
+			}
 		})
 	}
 }
 
-// A new flag, or a new version of npm, may need an entry in npmExpansions.
+// A new flag, or a new version of npm, may need an entry in npmExpansions, or collide with harmlessSettings.
 func TestEveryFlagThatNPMKeepsIsRecognized(t *testing.T) {
 	t.Parallel()
 	parser, _ := newParser(new(commands), &newTestCLI("").cli)
@@ -120,9 +169,9 @@ func TestEveryFlagThatNPMKeepsIsRecognized(t *testing.T) {
 			}
 		}
 	}
-	_, environ := runNPM(t, "", line)
+	environ := runNPM(t, "", line).Environ
 	for name, flag := range flags {
-		if len(parseNPMRun(environ).find([]*kong.Flag{flag}, nil, false)) == 0 {
+		if len(parseNPMRun(environ).settings().find([]*kong.Flag{flag}, false)) == 0 {
 			t.Errorf("npm keeps --%s unnoticed", name)
 		}
 	}
@@ -132,12 +181,26 @@ func TestEveryFlagThatNPMKeepsIsRecognized(t *testing.T) {
 func TestCommandStopsIfNPMKeptDryRun(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"npm run deploy --dry-run", "npm run rollback --dry-run"} {
-		term := newTestCLI("")
-		var args []string
-		args, term.environ = runNPM(t, "", line)
-		parser, _ := newParser(new(commands), &term.cli)
-		if checkNPMFlags(t.Context(), &term.cli, parser.Model.Node, args) == nil {
-			t.Errorf("%s runs the command", line)
+		if got := runNPM(t, "", line).Error; !strings.Contains(got, "has no --dry-run") {
+			t.Errorf("%s: got %q", line, got)
 		}
+	}
+}
+
+func TestOnlyAutomationsSettingsPassWithoutAncestors(t *testing.T) {
+	t.Parallel()
+	env := npmRun{"CI": "true", "npm_config_yes": "true", "npm_config_prefix": `C:\npm`, "npm_config_dryrun": "true"}
+	env["npm_execpath"], env["npm_command"] = "npm-cli.js", "run"
+	if kept := env.keptFlags(t.Context(), nil); len(kept) != 1 || kept["npm_config_dryrun"] == "" {
+		t.Errorf("got %q", kept)
+	}
+}
+
+func TestYarnsSettingsPassInsideAnNPMScript(t *testing.T) {
+	t.Parallel()
+	yarn := []string{"npm_execpath=npm-cli.js", "npm_command=run", "npm_lifecycle_event=release"}
+	env := parseNPMRun(append(slices.Clone(yarn), "npm_lifecycle_event=deploy", "npm_config_argv={}", "npm_config_bin_links=true"))
+	if kept := env.keptFlags(t.Context(), [][]string{yarn}); len(kept) > 0 {
+		t.Errorf("got %q", kept)
 	}
 }
