@@ -16,7 +16,8 @@ import (
 )
 
 // Postgres is a [Bucket] that keeps each file in a row of a PostgreSQL table, as sdk/js/backend/store/postgres.js does. The program brings
-// the driver, such as github.com/jackc/pgx/v5/stdlib.
+// the driver. Use github.com/jackc/pgx/v5/stdlib, without a wrapper: with any other, a commit counts as successful if an operator cancels
+// its wait for a synchronous standby.
 //
 // Calls that wait for a connection share one statement, so many rooms need only a small pool.
 //
@@ -50,7 +51,8 @@ const (
 // These SQL statements create the table, check that it is durable, read a file, list files and folders, and wait for standbys. In them,
 // {table} stands for the quoted name of the table.
 const (
-	createTableSQL = `CREATE TABLE IF NOT EXISTS {table} (prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`
+	columnsSQL     = `(prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`
+	createTableSQL = `CREATE TABLE IF NOT EXISTS {table} ` + columnsSQL
 	inspectSQL     = `SELECT CASE
 		WHEN current_setting('synchronous_commit') = 'off' THEN 'asynchronous'
 		WHEN to_regclass('{table}') IS NULL THEN 'missing'
@@ -62,6 +64,7 @@ const (
 	// flushSQL inserts a dummy row and deletes it again. That changes nothing, but it is a write, so its commit waits until synchronous
 	// standbys have all earlier commits.
 	flushSQL = `DO $$ BEGIN
+		PERFORM ` + showWarningsSQL + `;
 		INSERT INTO {table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
 		DELETE FROM {table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
 		END $$`
@@ -76,7 +79,8 @@ var errReadOnly = errors.New("the server is a standby or read-only, so its data 
 var tablePattern = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$`)
 
 // Prepare validates p, creates the table if it is missing, and refuses a database that could lose or hide a commit: one that is read-only,
-// has synchronous_commit off, or has an unlogged table. [Check] calls it.
+// has synchronous_commit off, or has an unlogged table. A new table grants nothing to other roles, and an existing one is closed to
+// public roles, such as Supabase's anon. [Check] calls it.
 func (p Postgres) Prepare(ctx context.Context) error {
 	if err := p.validate(); err != nil {
 		return err
@@ -85,9 +89,9 @@ func (p Postgres) Prepare(ctx context.Context) error {
 	state, err := p.inspect(ctx)
 	var createErr error
 	if state == "missing" {
-		// Create the table, and inspect the database again even after an error. Despite IF NOT EXISTS, the statement fails if another
-		// backend creates the table at the same time.
-		_, createErr = p.query(ctx, createTableSQL)
+		// Create the table, and inspect the database again even after an error. The statement fails if another backend has just created
+		// the table.
+		_, createErr = p.query(ctx, createPrivatelySQL)
 		state, err = p.inspect(ctx)
 	}
 
@@ -99,6 +103,8 @@ func (p Postgres) Prepare(ctx context.Context) error {
 			cmp.Or(createErr, fs.ErrNotExist), p.expand(createTableSQL))
 	case "unlogged":
 		return errors.New(p.expand("the table is unlogged, so a crash would empty it; run ALTER TABLE {table} SET LOGGED"))
+	case "ready":
+		return p.closeToPublic(ctx)
 	}
 	return err
 }
@@ -291,12 +297,20 @@ func queryOnce(ctx context.Context, db *sql.DB, statement string, args []any) ([
 		return nil, err
 	}
 	defer conn.Close()
-	column, err := queryColumn(ctx, conn, statement, args)
+
+	var column [][]byte
+	err = failIfCanceled(conn, func() (err error) {
+		column, err = queryColumn(ctx, conn, statement, args)
+		return err
+	})
 	if code := sqlState(err); code == "25006" || code == "25001" { // from a write, and from onPrimarySQL
 		discard(conn)
 		return nil, fmt.Errorf("%w: %w", errReadOnly, err)
 	}
-	return column, err
+	if err != nil {
+		return nil, err
+	}
+	return column, nil
 }
 
 func queryColumn(ctx context.Context, conn *sql.Conn, statement string, args []any) (column [][]byte, err error) {

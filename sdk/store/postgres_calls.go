@@ -30,6 +30,7 @@ const (
 	// deadlocks.
 	writesSQL = `WITH "Calls" AS (` + callsSQL + `
 			WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> ''
+			AND ` + showWarningsSQL + ` <> ''
 			ORDER BY folder COLLATE "C", name COLLATE "C"),
 		"Deleted" AS (DELETE FROM {table} f USING "Calls" c WHERE c.op = 'delete' AND (f.prefix, f.folder, f.name) = (c.prefix, c.folder, c.name))
 		INSERT INTO {table} AS created (prefix, folder, name, data)

@@ -159,6 +159,17 @@ func TestOneDatabase(t *testing.T) {
 		execute(t, server.URL, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
 		waitForEvent(t, server, "SyncRep", 0)
 	})
+
+	quiet := server.URL + "&options=-cclient_min_messages%3Derror"
+	for what, prefix := range map[string]func(*testing.T) string{"a new file": (*testing.T).Name, "an existing file": func(*testing.T) string { return "" }} {
+		forBothSDKs(t, "a canceled wait for the standby fails "+what, func(t *testing.T, run driver) {
+			checked := make(chan error, 1)
+			go func() { checked <- run(t.Context(), "check", location{url: quiet, prefix: prefix(t)}) }()
+			waitForEvent(t, server, "SyncRep", 1)
+			execute(t, server.URL, "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
+			expectError(t, <-checked, "was canceled while it waited for a standby")
+		})
+	}
 }
 
 func separatePrefixes(t *testing.T, server *pgtest.Server) {

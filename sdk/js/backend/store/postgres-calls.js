@@ -39,6 +39,9 @@ export const READ_ONLY_CODES = ["25006", "25001"];
 const CALLS = `SELECT $1::text AS prefix, * FROM json_to_recordset($2::text::json)
   AS c (number int, op text, folder text, name text, other text, start int, size int)`;
 
+/** An expression that lets the client get the transaction's warnings, one of which reports a canceled commit. */
+export const SHOW_WARNINGS = "set_config('client_min_messages', 'warning', true)";
+
 /** A condition that makes the transaction compress its rows with LZ4, because pglz can take most of the server's CPU time. */
 const USE_LZ4 = "AND set_config('default_toast_compression', 'lz4', true) <> ''";
 
@@ -63,7 +66,8 @@ const lookups = (table) => `WITH "Calls" AS (${CALLS})
  * @param {string} table @param {string} peeked @param {string} settings further conditions
  */
 const writes = (table, peeked, settings) => `WITH "Calls" AS (${CALLS}
-    WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> '' ${settings}
+    WHERE set_config('lock_timeout', coalesce(nullif($3::text, ''), nullif(current_setting('lock_timeout'), '0'), '10s'), true) <> ''
+    AND ${SHOW_WARNINGS} <> '' ${settings}
     ORDER BY folder COLLATE "C", name COLLATE "C"),
   "Deleted" AS (DELETE FROM ${table} f USING "Calls" c
     WHERE c.op = 'delete' AND f.prefix = ANY (ARRAY[c.prefix]) AND (f.folder, f.name) = (c.folder, c.name))

@@ -3,9 +3,10 @@
 import { checkText, warnOnce, warnUnknownKeys } from "../checks.js";
 import { refuseHiddenLocation } from "./location.js";
 import { allowPeeks } from "./peek.js";
+import { createPrivately, publicRoles } from "./postgres-access.js";
 import { Batches } from "./postgres-batches.js";
-import { CallRunner, ON_PRIMARY, READ_ONLY_CODES, asBuffer } from "./postgres-calls.js";
-import { abandon, cancelIfAbandoned } from "./postgres-cancel.js";
+import { CallRunner, ON_PRIMARY, READ_ONLY_CODES, SHOW_WARNINGS, asBuffer } from "./postgres-calls.js";
+import { abandon, cancelIfAbandoned, countCanceledCommits, failIfCanceled } from "./postgres-cancel.js";
 import { queryNamed } from "./postgres-named.js";
 import { Queue } from "../collections/queue.js";
 import { SetupError } from "./store.js";
@@ -28,12 +29,16 @@ const MAX_PREFIX = 1024;
 const TABLE_PATTERN = /^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$/;
 /** The most times that a statement is repeated after serialization failures, which occur at isolation levels above READ COMMITTED. */
 const MAX_SERIALIZATION_FAILURES = 100;
+const COLUMNS = "(prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))";
 const PREPARE_TIMEOUT_MS = 10_000;
 const PRIMARY_ADVICE = "connect to the primary, or list all hosts in the URL and add target_session_attrs=read-write";
 
 /** @param {string} table the quoted name */
 const statements = (table) => ({
-  createTable: `CREATE TABLE IF NOT EXISTS ${table} (prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`,
+  createTable: `CREATE TABLE IF NOT EXISTS ${table} ${COLUMNS}`,
+  createPrivately: createPrivately(table, COLUMNS),
+  publicRoles: publicRoles(table),
+  revokeFrom: `REVOKE ALL ON ${table} FROM `,
   setLogged: `ALTER TABLE ${table} SET LOGGED`,
   inspect: `SELECT CASE
     WHEN current_setting('synchronous_commit') = 'off' THEN 'asynchronous'
@@ -48,19 +53,22 @@ const statements = (table) => ({
   // Insert and delete a row. That changes nothing, but it is a write, so its commit waits until synchronous standbys have all earlier
   // commits.
   flush: `DO $$ BEGIN
+    PERFORM ${SHOW_WARNINGS};
     INSERT INTO ${table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
     DELETE FROM ${table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
     END $$`,
 });
 
 /**
- * Returns a bucket in a table of PostgreSQL. Its first call creates the table if that is missing, and refuses a database that could
- * lose or hide a commit. Calls that wait for a connection share one statement, so many rooms need only a small pool.
+ * Returns a bucket in a table of PostgreSQL. Its first call creates the table if that is missing, closes it to public roles, and
+ * refuses a database that could lose or hide a commit. Calls that wait for a connection share one statement, so many rooms need only a
+ * small pool.
  * @param {PostgresPool} pool @param {PostgresOptions} [options] @returns {Bucket}
  */
 export function postgresBucket(pool, options = {}) {
   const { prefix, table } = checkArguments(pool, options), quoted = `"${table.replace(".", '"."')}"`, sql = statements(quoted);
   guardPool(pool);
+  countCanceledCommits(pool);
   const runner = new CallRunner(quoted, (text, ...values) => queryNow(pool, text, [prefix, ...values], { named: true }));
   const batches = new Batches(runner, (use) => inTurn(pool, use));
 
@@ -216,7 +224,7 @@ async function queryNow(pool, text, values, { named = false } = {}) {
   const maxDiscarded = (Object(pool).idleCount ?? 0) + 1;
   for (let failures = 0, discarded = 0; ;) {
     try {
-      const { rows } = await (named ? queryNamed(pool, text, values) : pool.query(text, values));
+      const { rows } = await failIfCanceled(pool, () => named ? queryNamed(pool, text, values) : pool.query(text, values));
       if (!Array.isArray(rows)) throw new SetupError("the pool's query returned no rows; make it resolve to { rows }, as pg does");
       return rows;
     } catch (cause) {
@@ -261,9 +269,8 @@ async function prepare(pool, sql, runner) {
 
   let state = await inspect(), createError;
   if (state === "missing") {
-    // Create the table, and inspect it again even after an error. Despite IF NOT EXISTS, the statement fails if another backend creates
-    // the table at the same time.
-    createError = await query(pool, sql.createTable).then(() => "it is still missing", reason);
+    // Create the table, and inspect it again even after an error. The statement fails if another backend has just created the table.
+    createError = await query(pool, sql.createPrivately).then(() => "it is still missing", reason);
     state = await inspect();
   }
 
@@ -274,7 +281,20 @@ async function prepare(pool, sql, runner) {
     unlogged: `the table is unlogged, so a crash would empty it; run ${sql.setLogged}`,
   };
   if (state !== "ready") throw new SetupError(refusals[state]);
+  await closeToPublic(pool, sql);
   runner.usesLZ4 = await query(pool, sql.offersLZ4).then((rows) => rows.length > 0, () => false);
+}
+
+/** @param {PostgresPool} pool @param {ReturnType<typeof statements>} sql */
+async function closeToPublic(pool, sql) {
+  const findRoles = async () => (await query(pool, sql.publicRoles)).map((row) => row.grantee).join(", ");
+  const found = await findRoles();
+  if (!found) return;
+
+  // Only the result counts: the statement fails if another backend runs it too, and has no effect unless this role owns the table.
+  await query(pool, sql.revokeFrom + found).catch(() => {});
+  const left = await findRoles();
+  if (left) throw new SetupError(`the rooms are open to ${left}; let the table's owner run ${sql.revokeFrom}${left}`);
 }
 
 /** @param {Promise<void>} preparing @returns {Promise<void>} */
