@@ -15,16 +15,87 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
+// The cluster stays at the old feature level throughout.
+func TestDeployUpgradesThreeHostsWhileBotsPlay(t *testing.T) {
+	upgradeLastRelease(t, "fra", "iad", "syd")
+}
+
+// A single node raises its feature level as it starts, while the old backends still run.
+func TestDeployUpgradesOneHostWhileBotsPlay(t *testing.T) { upgradeLastRelease(t, "fra") }
+
+// upgradeLastRelease follows the upgrade guide for a game that 0.8.0 has deployed. The bots keep that release's client.
+func upgradeLastRelease(t *testing.T, regions ...string) {
+	program, deb := buildRelease(t, "265c167fb")
+	w := newInternet(t)
+	g := w.newGameOf(program)
+	g.addLedger()
+	w.bootForBackends(regions)
+	g.list(withZone, regions...)
+	g.run("git init --quiet; " + commitAll)
+	w.publishRecords(g.isRejected("deploy --package "+deb, "has no NS records yet"))
+	g.succeeds("deploy --package " + deb)
+
+	operate := func(args ...string) string {
+		t.Helper()
+		cmd := w.developer.Command("npm", append([]string{"run", "--silent"}, args...)...)
+		cmd.Dir, cmd.Env = g.dir, g.env
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			t.Fatalf("npm run %q: %v\n%s", args, err, out)
+		}
+		return string(out)
+	}
+	operate("admin", "--", "users", "ban", "cheater", "--for=24h")
+	browser := w.startBrowser()
+	match := startMatch(t, browser, gameURL)
+	bots := g.startLedger(regions...)
+
+	g.run(fmt.Sprintf("PATH=%q:$PATH\n%s", filepath.Dir(harness.Binary(t)), installPage(t, "trunkline upgrade")))
+	g.run(commitAll)
+	g.env = append(g.env, "TRUNKLINE="+harness.Binary(t))
+	operate("status") // the new command, with the old hosts
+	g.succeeds("deploy --upgrade", "upgrading node", "Rolling out")
+	w.liveRelease()
+	bots.awaitProgress()
+	t.Logf("the upgrade paused a bot for up to %v", bots.longestPause())
+
+	// The guests keep their seats, first in the old client, and then in the new one.
+	match.move()
+	for _, player := range match.players {
+		player.Reload()
+	}
+	match.move()
+	match.move()
+	startMatch(t, browser, gameURL) // new guests
+
+	operate("status")
+	if bans := operate("admin", "--", "users", "bans"); !strings.Contains(bans, "cheater") {
+		t.Errorf("the ban is lost:\n%s", bans)
+	}
+	operate("admin", "--", "users", "unban", "cheater")
+	operate("admin", "--", "store", "list")
+	for _, host := range w.servers {
+		host.run("trunkline status; runuser -u trunkline -- trunkline status")
+	}
+	w.servers["fra"].run("systemctl start game-backup; tar -tf /var/backups/game/*.tar.gz | grep room-")
+	bots.check()
+}
+
+// bootForBackends boots machines whose backends trust the nodes' certificates, which they need to reach another host's node.
+func (w *internet) bootForBackends(regions []string) {
+	for _, region := range regions {
+		w.boot(region).run(`echo '` + w.issued.rootPEM + `' >/etc/ssl/certs/issued.pem; mkdir /etc/systemd/system/game@.service.d
+			printf '[Service]\nEnvironment=NODE_EXTRA_CA_CERTS=/etc/ssl/certs/issued.pem\n' >/etc/systemd/system/game@.service.d/ca.conf`)
+	}
+}
+
 // The bots and the browsers keep the client of 0.7.0 throughout, and the nodes keep its package until the last deploy.
 func TestDeployAdoptsTheHostsOfAnOlderRelease(t *testing.T) {
 	testenv.NeedTools(t, "patroni", "etcd", "etcdctl")
 	program, deb := buildRelease(t, "414f93e5")
 	w, regions := newInternet(t), []string{"fra", "iad", "syd"}
 	g := &replicatedGame{deployedGame: w.newOlderGame(program), holders: regions[:2]}
-	for _, region := range regions {
-		w.boot(region).run(`echo '` + w.issued.rootPEM + `' >/etc/ssl/certs/issued.pem; mkdir /etc/systemd/system/game@.service.d
-			printf '[Service]\nEnvironment=NODE_EXTRA_CA_CERTS=/etc/ssl/certs/issued.pem\n' >/etc/systemd/system/game@.service.d/ca.conf`)
-	}
+	w.bootForBackends(regions)
 	g.list(withZone, regions...)
 	g.replace("deploy.yaml", "processes: auto\n", "")
 	olderFile := g.read("deploy.yaml")
@@ -83,13 +154,18 @@ func buildRelease(t *testing.T, commit string) (program, deb string) {
 	return filepath.Join(source.dir, ".build/release/linux_"+runtime.GOARCH, "trunkline"), filepath.Join(source.dir, "dist/trunkline.deb")
 }
 
-// newOlderGame returns a project of an older command, which its scripts run. Its bots only write to ledgers, because the others need
-// today's starter.
-func (w *internet) newOlderGame(program string) *deployedGame {
+// newGameOf returns a project of an older command, which its scripts run.
+func (w *internet) newGameOf(program string) *deployedGame {
 	env := append(os.Environ(), "DATABASE_URL=", "npm_config_update_notifier=false", "TRUNKLINE="+program)
 	g := &deployedGame{project: project{w.t, w.t.TempDir(), env}, world: w}
 	g.run(fmt.Sprintf("%q new .; npm install --prefer-offline --no-audit --no-fund", program))
 	g.replace("server/game.ts", "TURN_MS = 30_000", "TURN_MS = 3_600_000")
+	return g
+}
+
+// newOlderGame returns a project of 0.7.0. Its bots only write to ledgers, because the others need today's starter.
+func (w *internet) newOlderGame(program string) *deployedGame {
+	g := w.newGameOf(program)
 	g.addLedger()
 	g.replace("bots/main.mjs", "@trunkline/rooms/play", "@trunkline/rooms/client")
 	g.replace("bots/main.mjs", `import { Pair } from "./pair.mjs";`, "")

@@ -148,8 +148,8 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 
 	game.list("processes:", "fra")
 	game.isRejected("deploy", "the directory /var/lib/game", "--move-store")
-	game.succeeds("deploy --move-store --upgrade", "upgrading node", "The game has no daily backup")
-	host.run("! systemctl is-enabled game-backup.timer")
+	game.succeeds("deploy --move-store --upgrade", "upgrading node", "keeps daily backups")
+	host.run("systemctl is-enabled game-backup.timer")
 	match.move()
 
 	other := w.boot("iad")
@@ -162,10 +162,10 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 		echo "CREATE ROLE ann LOGIN PASSWORD 'p:ss/\$w@rd'; CREATE DATABASE rooms OWNER ann" | runuser -u postgres -- psql -p 6543`)
 	delete(w.servers, "iad")
 	game.write("ca.pem", other.run("cat /etc/hosted.crt"))
-	const hosted = "DATABASE_URL=postgres://ann:%s@%s:6543/rooms?sslmode=verify-full&sslrootcert=ca.pem"
+	const hosted = "DATABASE_URL='postgres://ann:%s@%s:6543/rooms?sslmode=verify-full&sslrootcert=ca.pem'"
 	game.write("deploy.env", fmt.Sprintf(hosted, "p:ss%2F$w%40rd", w.address("iad")))
 	game.isRejected("deploy", `the database "rooms"`)
-	game.list("backups: 3", "fra")
+	game.list("backups: 30", "fra")
 	game.succeeds("deploy --move-store", "keeps daily backups")
 	match.move()
 

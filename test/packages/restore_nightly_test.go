@@ -79,6 +79,10 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 	fra.run("! grep -r " + bucketSecret + " /etc/game.env /opt/game")
 	syd.run("test ! -e /etc/game/backup-bucket.conf && ! systemctl is-active game-backup.timer")
 
+	game.list("backups: 2", "fra", "iad", "syd")
+	game.isRejected("deploy", "backup-bucket is not set", "older than 2 days", "--drop")
+	game.list(bucket, "fra", "iad", "syd")
+
 	clocks := 0
 	wind := func() {
 		game.trader("wind", fmt.Sprint(clocks)).must()
@@ -332,7 +336,8 @@ func (g *deployedGame) checkFailingBackups() {
 	}
 
 	g.list("backups: off", "fra", "iad")
-	g.succeeds("deploy")
+	g.isRejected("deploy", "the daily backups", "--drop")
+	g.succeeds("deploy --drop")
 	fra.run("! systemctl is-enabled game-backup.timer && ! systemctl is-enabled game-backup-retry.timer")
 }
 

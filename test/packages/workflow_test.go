@@ -62,6 +62,13 @@ func TestWorkflowTestsAndDeploysAFreshClone(t *testing.T) {
 	if got, want := host.run("trunkline version"), game.run(`git -c safe.directory="$CLONE" -C "$CLONE" rev-parse HEAD`)[:12]; !strings.Contains(got, "+"+want+" ") {
 		t.Errorf("the host runs %s, want commit %s", got, want)
 	}
+
+	// The next push's shallow clone lacks the live commit.
+	game.write("server/main.ts", game.read("server/main.ts")+`console.log("second");`)
+	game.run(commitAll)
+	if out := repo.mustRun("deploy"); !strings.Contains(out, "Fetching the history") || !strings.Contains(out, "Rolling out") {
+		t.Errorf("the second deploy did not check the live commit, or made no release:\n%s", out)
+	}
 }
 
 // gitHub runs the shell steps of a game's workflow. It has stand-ins for the checkout and cache actions, and uses this machine's Node and Go.
@@ -127,7 +134,7 @@ func (g *gitHub) run(job string) (log string, err error) {
 	for _, step := range g.Jobs[job].Steps {
 		switch action, _, _ := strings.Cut(step.Uses, "@"); action {
 		case "actions/checkout":
-			runner.run(fmt.Sprintf("git -c safe.directory=%[1]q clone --quiet %[1]q .", g.game.dir))
+			runner.run(fmt.Sprintf("git -c safe.directory=%q clone --quiet --depth 1 %q .", g.game.dir, "file://"+g.game.dir))
 		case "actions/cache":
 			// node_modules is cached too, which spares all jobs but the first an installation.
 			runner.run(fmt.Sprintf("cp -al %q/. .", g.cache))
