@@ -1,7 +1,7 @@
 // Package trunkline is the root of the Trunkline module, an edge coordinator for stateful backends. The program is in
 // cmd/trunkline.
 //
-// These packages are an API for users. A program that is written against them works with every later release.
+// These packages are an API for users:
 //
 //   - [github.com/trunkline-edge/trunkline/sdk] writes backends and clients. Most programs need nothing else.
 //   - [github.com/trunkline-edge/trunkline/sdk/sdktest] tests a backend's handlers against a real node.
@@ -12,6 +12,9 @@
 //   - [github.com/trunkline-edge/trunkline/admin] has the client and the JSON types of the admin API.
 //   - [github.com/trunkline-edge/trunkline/agent] connects an existing game server, as 'trunkline agent' does.
 //   - [github.com/trunkline-edge/trunkline/server] runs a node inside another program.
+//
+// A program that follows one release's documentation works with the next release, after the upgrade steps in CHANGELOG.md. A release
+// breaks such a program only where users gain, as from a safer default. Data that any release has stored opens in every later one.
 //
 // The packages admin, server and sdk/sdktest link the Prometheus client. It imports [expvar], which registers /debug/vars on
 // [net/http.DefaultServeMux], so serve public traffic from a mux of your own.

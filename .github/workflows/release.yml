@@ -1,4 +1,4 @@
-# Publishes the version in VERSION when its tag is pushed: git tag v0.8.0 && git push origin v0.8.0
+# Publishes the version in VERSION when its tag is pushed: git tag v0.9.0 && git push origin v0.9.0
 # After a failure, choose "Re-run failed jobs". Each step replaces or skips what an earlier attempt has published.
 name: Release
 on:
