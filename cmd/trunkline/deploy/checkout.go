@@ -21,8 +21,8 @@ func (c checkout) git(ctx context.Context, args ...string) (string, error) {
 	// In a workflow's container, another user owns the checkout. A deploy runs the project's scripts anyway, so git may trust that
 	// directory, but not an enclosing one.
 	trusted, _ := filepath.Abs(string(c))
-	options := []string{"-c", "safe.directory=" + filepath.ToSlash(trusted), "--no-optional-locks"}
-	cmd := exec.CommandContext(ctx, "git", append(options, args...)...)
+	cmd := exec.CommandContext(ctx, "git", "-c", "safe.directory="+filepath.ToSlash(trusted), "--no-optional-locks")
+	cmd.Args = append(cmd.Args, args...)
 	cmd.Dir = string(c)
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {

@@ -39,7 +39,8 @@ func (m team) run(script string) {
 		commit() { echo line >>"$1"; git add .; git commit -qm "Change $1"; }
 		checkout() {
 			git init -q "$top/bob"; cd "$top/bob"; git remote add origin "$remote"
-			git fetch -q --no-tags --depth=1 origin '+refs/heads/main*:refs/remotes/origin/main*'; git checkout -q -B main origin/main
+			git -c safe.directory="$PWD" fetch -q --no-tags --depth=1 origin '+refs/heads/main*:refs/remotes/origin/main*'
+			git checkout -q -B main origin/main
 		}
 		`+script)
 	cmd.Dir = m.dir
@@ -61,7 +62,7 @@ func (m team) deploy(clone, code string, cfg Config) error {
 
 func TestDeployStopsIfItWouldRevertTheLiveCommit(t *testing.T) {
 	const (
-		clone   = `git clone -q "$remote" "$top/bob"; cd "$top/bob"; `
+		clone   = `git -c safe.directory="$top/remote" clone -q "$remote" "$top/bob"; cd "$top/bob"; `
 		feature = "git checkout -qb feature; commit d; commit d; git push -q origin HEAD:refs/pull/1/head"
 		squash  = "git checkout -q main; commit e; git merge -q --squash feature; git commit -qm Squash; git push -q origin main; "
 		lacks   = "lacks the commit of the live release"
