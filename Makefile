@@ -61,7 +61,7 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(ACTIONLINT) $(JS_TOOLS) $(SITE_TOOLS) e
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
 	GOGC=400 GOMEMLIMIT=6GiB $(STATICCHECK) -tags e2e,nightly ./...
-	shellcheck -x test/*.sh test/formats/*.sh examples/unity/run.sh cmd/trunkline/starter/templates/shared/deploy/*.sh cmd/trunkline/deploy/scripts/*.sh
+	shellcheck -x test/*.sh test/formats/*.sh test/released/testdata/bin/* examples/unity/run.sh cmd/trunkline/starter/templates/shared/deploy/*.sh cmd/trunkline/deploy/scripts/*.sh
 	$(ACTIONLINT) .github/workflows/*.yml cmd/trunkline/starter/templates/shared/.github/workflows/*.yml
 	pyflakes3 test/real/*.py
 	npm run --silent --prefix $(JS) lint

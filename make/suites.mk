@@ -113,7 +113,7 @@ postgres: build npm ## test the stores of both backend SDKs against PostgreSQL a
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres
 	@$(STEP) -real-time postgres-formats $(GO_TEST) -run TestPostgresRooms ./cmd/trunkline
 
-released: build $(JS_TOOLS) ## check that the names of all releases and the programs of the last one still work
+released: build $(JS_TOOLS) ## run the last release's starters and documented programs, and mix its parts with today's (needs root)
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/released
 
 # The version of golang.org/x/vulndb.

@@ -1,5 +1,11 @@
-// Package released runs the programs of earlier releases with today's node and SDKs, and passes rooms and HTTP requests between their
-// parts and today's.
+// Package released checks that users of the last release can upgrade.
 //
-// The tests need the tag e2e and a full git clone. Only `make older-releases` builds the releases before the last one.
+// It takes that release's starters, examples and documented code from git, and changes them only by the changelog's upgrade steps, which
+// steps_test.go lists as edits. It then runs them with today's node and SDKs, each in its own network namespace, where the default ports
+// are free. Code that cannot run, such as a fragment, must get no new type error.
+//
+// The other tests pass rooms, posts and HTTP requests between a release's parts and today's. Only `make older-releases` builds the
+// releases before the last one.
+//
+// All tests but that of the edits need the tag e2e and a full git clone. The programs also need root, Chromium and the npm registry.
 package released

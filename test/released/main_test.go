@@ -33,3 +33,16 @@ func readFile(t *testing.T, path ...string) string {
 	harness.Check(t, err)
 	return string(text)
 }
+
+func writeFile(t *testing.T, path, text string) {
+	t.Helper()
+	harness.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	harness.Check(t, os.WriteFile(path, []byte(text), 0o644))
+}
+
+func absolute(t *testing.T, path string) string {
+	t.Helper()
+	path, err := filepath.Abs(path)
+	harness.Check(t, err)
+	return path
+}

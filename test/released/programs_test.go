@@ -33,12 +33,7 @@ func startBackend(t *testing.T, path string, n *harness.Node, app harness.App) *
 func TestProgramsOfTheFirstReleaseCompileAndRun(t *testing.T) {
 	t.Parallel()
 	_, examples := firstPrograms(t)
-	repository, err := filepath.Abs(root)
-	harness.Check(t, err)
-	goMod := strings.Replace(readFile(t, root, "go.mod"), "module "+module, "module programs", 1)
-	goMod += "\nrequire " + module + " v0.0.0\nreplace " + module + " => \"" + repository + "\"\n"
-	harness.Check(t, os.WriteFile(filepath.Join(examples, "go.mod"), []byte(goMod), 0o600))
-	harness.Check(t, os.WriteFile(filepath.Join(examples, "go.sum"), []byte(readFile(t, root, "go.sum")), 0o600))
+	requireTodaysModule(t, examples)
 	bin := t.TempDir()
 	run(t, examples, "go", "build", "-trimpath", "-o", bin, "./...")
 

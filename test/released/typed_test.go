@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -18,45 +17,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-// linkPackages creates dir/node_modules with the @trunkline packages of a checkout, and today's copies of all other packages.
-func linkPackages(t *testing.T, dir, checkout string) {
-	link := func(name, target string) {
-		target, err := filepath.Abs(target)
-		harness.Check(t, err)
-		harness.Check(t, os.Symlink(target, filepath.Join(dir, "node_modules", name)))
-	}
-	installed, _ := filepath.Glob(root + "/sdk/js/node_modules/*") // fails only for a bad pattern
-	if len(installed) == 0 {
-		testenv.SkipOrFail(t, "sdk/js has no node_modules; run npm ci there")
-	}
-
-	harness.Check(t, os.MkdirAll(filepath.Join(dir, "node_modules/@trunkline"), 0o755))
-	for _, name := range []string{"backend", "client", "rooms"} {
-		link("@trunkline/"+name, filepath.Join(checkout, "sdk/js", name))
-	}
-	for _, path := range installed {
-		if name := filepath.Base(path); name != "@trunkline" {
-			link(name, path)
-		}
-	}
-}
-
-// Rule 29.1: The last release's starters and examples compile and pass their tests with today's packages.
-func TestOlderTypeScriptProgramsWork(t *testing.T) {
-	t.Parallel()
-	testenv.NeedTools(t, "node")
-	script, err := filepath.Abs("testdata/typescript.test.mjs")
-	harness.Check(t, err)
-	for _, commit := range testenv.Releases("265c167f") {
-		t.Run(commit, func(t *testing.T) {
-			old := testenv.CheckOut(t, commit)
-			linkPackages(t, old, root)
-			linkPackages(t, filepath.Join(old, "sdk/js"), old)
-			run(t, old, "env", "TRUNKLINE="+harness.Binary(t), "node", script)
-		})
-	}
-}
 
 // The clients of 2b01da55 work with the later features of typed rooms, and its backends reject tasks and server calls without
 // losing either.
