@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -52,13 +51,15 @@ type RecoverReport struct {
 	// Generation is the cluster's generation before the recovery. NewGeneration is zero after a dry run.
 	Generation    uint32 `json:"generation"`
 	NewGeneration uint32 `json:"newGeneration,omitempty"`
+	// Secrets lists the apps' secrets after the recovery. The node may have missed the removal of some.
+	Secrets []AppSecrets `json:"appSecrets,omitempty"`
 }
 
 // Recover reports the last log entry and the generation of a stopped node. With cfg.Apply, it also turns the node into the only voter of a
 // new generation, which repairs the permanent loss of a quorum. Entries that this node lacks are lost. Other nodes detect the new
 // generation and fetch its table.
 func Recover(cfg RecoverConfig) (RecoverReport, error) {
-	if dir := (dataDir{root: cfg.DataDir}); !dir.has(nodeDir, stateFile) {
+	if !isDataDir(cfg.DataDir) {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %s is not the data directory of a node; check --data-dir", cfg.DataDir)
 	}
 	o, err := openOffline(cfg.DataDir)
@@ -99,10 +100,13 @@ type RestoreConfig struct {
 	KeyFile string
 	// OldKeyFile is the key file from the time of the snapshot. A new data directory without another key file adopts it.
 	OldKeyFile string
+	// PreviousDataDirs are the data directories of other stopped nodes. The newest table in them or in DataDir supplies the revocations.
+	PreviousDataDirs []string
 }
 
 // RestoreSnapshot replaces a stopped node's table with a saved snapshot and, like Recover, makes the node the only voter of a new
-// generation. It works even if the old table is damaged or missing. If the snapshot is invalid, the old table is kept.
+// generation. It works even if the old table is damaged or missing. If the snapshot is invalid, the old table is kept. The apps' secrets,
+// the bans and the revoked nodes stay as they are in the old table, if that is readable and newer.
 func RestoreSnapshot(cfg RestoreConfig, src io.Reader) (RestoreReport, error) {
 	report, err := restoreSnapshot(cfg, src)
 	if err != nil {
@@ -111,20 +115,63 @@ func RestoreSnapshot(cfg RestoreConfig, src io.Reader) (RestoreReport, error) {
 	return report, nil
 }
 
-// RestoreReport describes the result of RestoreSnapshot: the node, its new generation, what became of the encrypted records, and which
-// nodes are revoked or no longer revoked.
+// RestoreReport describes the result of RestoreSnapshot: the node, its new generation, what became of the encrypted records and the
+// revocations, and which nodes are revoked.
 type RestoreReport struct {
 	Node       string `json:"nodeId"`
 	Generation uint32 `json:"newGeneration"`
 	RecordsReport
-	// Revoked lists the nodes that are revoked in the snapshot. Readmitted lists the nodes that were revoked before the
-	// restore, but are not revoked in the snapshot.
-	Revoked    []string `json:"revoked,omitempty"`
-	Readmitted []string `json:"readmitted,omitempty"`
+	RevocationsReport
+	Revoked []string `json:"revoked,omitempty"`
+}
+
+// CheckRestore reports what RestoreSnapshot would do with a snapshot's records and secrets. It changes no table.
+func CheckRestore(cfg RestoreConfig, info SnapshotInfo) (RestoreReport, error) {
+	plan, err := newRestorePlan(cfg)
+	if err == nil {
+		err = plan.prepare(info)
+	}
+	return plan.report, err
+}
+
+// restorePlan has what a restore takes from other sources than the snapshot.
+type restorePlan struct {
+	keys   restoreKeys
+	tables []stoppedTable
+
+	// prepare sets these.
+	current *placement.Table    // empty if no table is newer than the snapshot's
+	edits   []placement.Command // to the snapshot's table
+	report  RestoreReport
+}
+
+func newRestorePlan(cfg RestoreConfig) (p restorePlan, err error) {
+	if p.keys, err = loadRestoreKeys(cfg); err == nil {
+		p.tables, err = readStoppedTables(cfg)
+	}
+	return p, err
+}
+
+func (p *restorePlan) prepare(info SnapshotInfo) error {
+	p.current = placement.New()
+	var revocations []placement.Command
+	if newest, ok := newestSuccessor(info.Table, p.tables); ok {
+		if err := p.keys.preferKeyFileIn(newest.dir); err != nil {
+			return err
+		}
+		p.current = newest.Table
+		p.report.KeptFrom = newest.dir
+		revocations = keepRevocations(info.Table, p.current)
+	}
+
+	p.report.Secrets = listSecrets(info.Table, p.current)
+	p.edits, p.report.RecordsReport = p.keys.reencrypt(info.Records)
+	p.edits = append(p.edits, revocations...) // last, because re-encrypting a revoked share link would store it again
+	return nil
 }
 
 func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, err error) {
-	keys, err := loadRestoreKeys(cfg)
+	plan, err := newRestorePlan(cfg)
 	if err != nil {
 		return report, err
 	}
@@ -134,7 +181,7 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 		return report, err
 	}
 	defer o.dir.close()
-	if name := o.state.Cluster.Name; o.state.Node != "" && keys.current != nil && keys.current.Name() != name {
+	if name, keys := o.state.Cluster.Name, plan.keys; o.state.Node != "" && keys.current != nil && keys.current.Name() != name {
 		return report, fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
 	}
 
@@ -159,10 +206,16 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if _, err = f.Seek(0, io.SeekStart); err != nil {
 		return report, err
 	}
+	if err = plan.prepare(info); err != nil {
+		return report, err
+	}
+	if self, _ := plan.current.NodeInfo(cmp.Or(o.state.Node, cfg.NodeID)); self.Revoked {
+		return report, fmt.Errorf("node %s is revoked; restore on another node, or into a new directory with another --node-id", self.Node)
+	}
 
 	halfDone = true
 	if o.state.Node == "" {
-		err = o.createNode(cfg.NodeID, keys)
+		err = o.createNode(cfg.NodeID, plan.keys)
 	} else {
 		err = o.takeOverTable()
 	}
@@ -171,19 +224,19 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	}
 
 	o.state.Cluster.Profile = info.Cluster.ChosenProfile()
-	edits, records := keys.reencrypt(info.Records)
-	report, err = o.loadSnapshot(f, edits)
+	report = plan.report
+	report.Revoked, err = o.loadSnapshot(f, plan.edits)
 	report.Node = o.state.Node
-	report.RecordsReport = records
+	report.Generation = o.state.Cluster.Generation
 	return report, err
 }
 
-// createNode sets up a new data directory as node id, the only voter of an empty table. If keys.adoptOld is set, it also writes the key
-// file from the time of the snapshot into the directory.
+// createNode sets up a new data directory as node id, the only voter of an empty table. If keys.needsCopy is set, it also writes the key
+// file into the directory.
 func (o *offlineNode) createNode(id string, keys restoreKeys) error {
 	err := checkNodeID(id)
-	if err == nil && keys.adoptOld {
-		err = osfile.WritePrivate(o.dir.path(nodeDir, clusterKeyFile), keys.old.File())
+	if err == nil && keys.needsCopy {
+		err = osfile.WritePrivate(o.dir.path(nodeDir, clusterKeyFile), keys.current.File())
 	}
 	if err != nil {
 		return err
@@ -205,7 +258,7 @@ func (o *offlineNode) takeOverTable() error {
 	if err == nil {
 		err = o.recoverLog()
 	}
-	if errors.Is(err, consensus.ErrCorrupt) || errors.Is(err, errNoTable) || errors.Is(err, placement.ErrLevel) {
+	if isTableLost(err) {
 		return o.resetTable()
 	}
 	return err
@@ -287,7 +340,13 @@ func (o *offlineNode) config() consensus.Config {
 
 func (o *offlineNode) report() (out RecoverReport, err error) {
 	out = RecoverReport{Node: o.state.Node, Server: o.state.Server, Cluster: o.state.Cluster.Name, Generation: o.state.Cluster.Generation}
-	out.Term, out.Index, err = o.position()
+	if out.Term, out.Index, err = o.position(); err != nil {
+		return out, err
+	}
+	table, err := consensus.ReadTable(o.config())
+	if err == nil {
+		out.Secrets = listSecrets(table, placement.New())
+	}
 	return out, err
 }
 
@@ -344,12 +403,12 @@ func (o *offlineNode) resetTable() error {
 }
 
 // loadSnapshot runs the replica as a single-node cluster, loads the snapshot into it as a new generation with the edits applied, and saves
-// the state file. It reports that generation, the revoked nodes, and the nodes that were revoked only before the restore.
-func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (report RestoreReport, err error) {
+// the state file. It returns the revoked nodes.
+func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (revoked []string, err error) {
 	table := placement.New()
 	r, err := consensus.New(o.config(), table)
 	if err != nil {
-		return report, err
+		return nil, err
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
@@ -359,7 +418,6 @@ func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (re
 	limit, done := context.WithTimeout(ctx, time.Minute)
 	defer done()
 	if err = r.WaitForLeadership(limit); err == nil {
-		report.Readmitted = revokedNodes(table)
 		_, err = r.Restore(limit, src, func(saved, present placement.ClusterInfo) placement.Recover {
 			return o.nextGeneration(max(saved.Generation, present.Generation))
 		}, edits...)
@@ -368,11 +426,8 @@ func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (re
 		err = o.dir.writeState(o.state)
 	}
 
-	report.Generation = o.state.Cluster.Generation
-	report.Revoked = revokedNodes(table)
-	report.Readmitted = slices.DeleteFunc(report.Readmitted, func(node string) bool { return slices.Contains(report.Revoked, node) })
 	cancel()
-	return report, errors.Join(err, <-ended)
+	return revokedNodes(table), errors.Join(err, <-ended)
 }
 
 func revokedNodes(table *placement.Table) (nodes []string) {

@@ -34,17 +34,10 @@ func SealedRecords(info SnapshotInfo) []SealedRecord {
 	return report.Unchecked
 }
 
-// CheckRestore loads the key files, and reports which of a snapshot's records a restore would re-encrypt or not read. It changes nothing.
-func CheckRestore(cfg RestoreConfig, info SnapshotInfo) (RecordsReport, error) {
-	keys, err := loadRestoreKeys(cfg)
-	_, report := keys.reencrypt(info.Records)
-	return report, err
-}
-
 // restoreKeys holds the two key files of a restore: the node's current one, and the one from the time of the snapshot. Either may be nil.
 type restoreKeys struct {
 	current, old *trust.Keys
-	adoptOld     bool // the data directory is new, and gets a copy of the old key file
+	needsCopy    bool // the data directory is new, and gets a copy of the current key file
 }
 
 func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
@@ -62,7 +55,7 @@ func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 	case HasKeyFile(cfg.DataDir):
 		k.current, err = trust.LoadKeys(dir.path(nodeDir, clusterKeyFile))
 	case isNew && k.old != nil:
-		k.current, k.adoptOld = k.old, true
+		k.current, k.needsCopy = k.old, true
 	case isNew:
 		err = fmt.Errorf("%s is not the data directory of a node; check --data-dir, or create it by passing the node's --key-file "+
 			"or the backup's key file as --old-key-file", cfg.DataDir)
@@ -72,10 +65,18 @@ func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 	return k, err
 }
 
+// preferKeyFileIn makes a new data directory adopt the key file in a newer one, if it has any, so that dropped secrets stay invalid.
+func (k *restoreKeys) preferKeyFileIn(root string) (err error) {
+	if k.needsCopy && HasKeyFile(root) {
+		k.current, err = trust.LoadKeys((&dataDir{root: root}).path(nodeDir, clusterKeyFile))
+	}
+	return err
+}
+
 // reencrypt returns the commands that seal with the current keys each record of a snapshot that only the old keys open, and a report of
 // the re-encrypted, unreadable and untested records. The commands also cancel the snapshot's invites.
 func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Command, report RecordsReport) {
-	report.AdoptedOldKeyFile = k.adoptOld
+	report.AdoptedOldKeyFile = k.needsCopy && k.current == k.old
 	// Cancel the snapshot's invites, because they may have been used or cancelled since it was saved.
 	edits = append(edits, &placement.DeleteRecords{Name: inviteRecordPrefix})
 	for _, r := range records {

@@ -42,7 +42,7 @@ func checkRestoredRecords(t *testing.T, n *cluster.Node) {
 }
 
 // Rule 24.7: A restore keeps every encrypted record, or names it. It needs no running cluster first, and ends no backend whose
-// secret is in the snapshot.
+// secret is in the snapshot and has not been removed.
 func TestRestoreAfterRotationNamesOrReencryptsRecords(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 1)

@@ -44,6 +44,8 @@ type BackupInfo struct {
 	Cluster placement.ClusterInfo `json:"-"`
 	Stats   placement.Stats       `json:"-"`
 	Records []placement.Record    `json:"-"`
+	// Table is the backup's table. Only Inspect sets it.
+	Table *placement.Table `json:"-"`
 }
 
 // Save writes a backup of this replica's table to w, and returns its metadata. To include every committed entry, call Save on the leader
@@ -86,7 +88,8 @@ func writeBackup(w io.Writer, info BackupInfo, table io.WriterTo) error {
 
 // Inspect reads and verifies a whole backup. It returns the backup's metadata, with its cluster's identity, statistics and records.
 func Inspect(r io.Reader) (BackupInfo, error) {
-	info, _, err := readBackup(r)
+	info, table, err := readBackup(r)
+	info.Table = table
 	return info, err
 }
 

@@ -57,6 +57,46 @@ func (r *Replica) HasEntry(term, index uint64) bool {
 	return r.logs.GetLog(index, &l) == nil && l.Term == term
 }
 
+// ReadTable returns the table of a stopped replica, without changing its log. Every entry counts as committed.
+func ReadTable(cfg Config) (*placement.Table, error) {
+	table := placement.New()
+	r, err := New(cfg, table)
+	if err != nil {
+		return nil, fmt.Errorf("open replica: %w", err)
+	}
+	defer r.Close()
+
+	applied, err := r.loadLastSnapshot()
+	if err != nil {
+		return nil, fmt.Errorf("load snapshot: %w", err)
+	}
+	last, err := r.logs.LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	for index := applied + 1; index <= last; index++ {
+		entry := new(raft.Log)
+		if err := r.logs.GetLog(index, entry); err != nil {
+			return nil, fmt.Errorf("%w: read log entry %d: %w", ErrCorrupt, index, err)
+		}
+		r.fsm.ApplyBatch([]*raft.Log{entry})
+	}
+	return table, r.fsm.fatalError()
+}
+
+// loadLastSnapshot restores the table from the newest snapshot, and returns its index, or 0 if there is none.
+func (r *Replica) loadLastSnapshot() (index uint64, err error) {
+	list, err := r.snaps.List()
+	if err != nil || len(list) == 0 {
+		return 0, err
+	}
+	_, content, err := r.snaps.Open(list[0].ID)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	return list[0].Index, r.fsm.Restore(content)
+}
+
 // Recover starts a new cluster generation from one stopped replica, after the permanent loss of a majority of voters. Every
 // entry in the replica's log counts as committed. The lost voters must not return with their old data.
 //

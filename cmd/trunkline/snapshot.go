@@ -169,6 +169,44 @@ type snapshotRestoreCommand struct {
 	KeyFile    string `help:"Key file of the node, if it runs with --key-file." placeholder:"FILE"`
 	OldKeyFile string `help:"Key file from the time of the snapshot. A new data directory without --key-file keeps a copy." placeholder:"FILE"`
 	NodeID     string `help:"Name of the node, for a new data directory. Default: the host name." placeholder:"NAME" case:"lower"`
+
+	PreviousDataDir []string `help:"Data directories of other stopped nodes, from which to keep the current secrets, bans and revoked nodes." placeholder:"DIR"`
+}
+
+// returnToOwners must follow a check too, which opens the directories' logs.
+func (c *snapshotRestoreCommand) returnToOwners() (err error) {
+	for _, dir := range append([]string{c.DataDir}, c.PreviousDataDir...) {
+		err = errors.Join(err, cluster.ReturnToOwner(dir))
+	}
+	return err
+}
+
+// describeRevivals returns a warning about the revocations that a restore cannot keep, or "" if it keeps all.
+func describeRevivals(r cluster.RevocationsReport) string {
+	unknown := slices.DeleteFunc(slices.Clone(r.Secrets), func(app cluster.AppSecrets) bool { return app.IsCurrent })
+	switch {
+	case r.KeptFrom == "":
+		return "No newer table is at hand, so this undoes every ban, revoked node or share link, and removed secret since the snapshot. " +
+			"To keep them, pass a stopped node's directory as --previous-data-dir, or repeat them afterward. " + describeSecrets(unknown)
+	case len(unknown) > 0:
+		return "Apps that were deleted since the snapshot return with their old secrets. " + describeSecrets(unknown)
+	}
+	return ""
+}
+
+func describeSecrets(apps []cluster.AppSecrets) string {
+	var parts []string
+	for _, app := range apps {
+		parts = append(parts, cmp.Or(app.Name, shortID(app.App))+": "+strings.Join(app.Fingerprints, " "))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "These secrets are then valid: " + strings.Join(parts, "; ") + "."
+}
+
+func describeRestoreRisks(r cluster.RestoreReport) string {
+	return strings.TrimSpace(describeRevivals(r.RevocationsReport) + " " + describeKeyRisks(r.RecordsReport))
 }
 
 func (c *snapshotRestoreCommand) Run(w *cli) error {
@@ -177,14 +215,17 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 		return err
 	}
 	host, _ := os.Hostname() // RestoreSnapshot rejects an empty name
-	cfg := cluster.RestoreConfig{DataDir: c.DataDir, NodeID: cmp.Or(c.NodeID, strings.ToLower(host)), KeyFile: c.KeyFile, OldKeyFile: c.OldKeyFile}
-	records, err := cluster.CheckRestore(cfg, out.info)
-	if err != nil {
+	cfg := cluster.RestoreConfig{
+		DataDir: c.DataDir, NodeID: cmp.Or(c.NodeID, strings.ToLower(host)),
+		KeyFile: c.KeyFile, OldKeyFile: c.OldKeyFile, PreviousDataDirs: c.PreviousDataDir,
+	}
+	planned, err := cluster.CheckRestore(cfg, out.info)
+	if err := errors.Join(err, c.returnToOwners()); err != nil {
 		return fmt.Errorf("restore %s: %w", c.File, err)
 	}
 
 	warning := fmt.Sprintf("This replaces the table in %s with %s (index %d, %d rooms) and starts a new cluster generation. Other nodes must copy the new table when they rejoin.", c.DataDir, c.File, out.Index, out.Rooms)
-	if err := c.confirm(w, strings.TrimSpace(warning+" "+describeKeyRisks(records)), "restore", "restore"); err != nil {
+	if err := c.confirm(w, strings.TrimSpace(warning+" "+describeRestoreRisks(planned)), "restore", "restore"); err != nil {
 		return err
 	}
 
@@ -194,7 +235,7 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 	}
 	defer func() { _ = f.Close() }()
 	done, err := cluster.RestoreSnapshot(cfg, f)
-	if err := errors.Join(err, cluster.ReturnToOwner(c.DataDir)); err != nil {
+	if err := errors.Join(err, c.returnToOwners()); err != nil {
 		return fmt.Errorf("restore %s: %w", c.File, err)
 	}
 
@@ -202,7 +243,7 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 		snapshotOutput
 		cluster.RestoreReport
 	}{out, done}
-	if risks := describeKeyRisks(done.RecordsReport); risks != "" {
+	if risks := describeRestoreRisks(done); risks != "" {
 		_, _ = fmt.Fprintln(w.stderr, "Warning:", escapeControls(risks))
 	}
 	return c.print(w, restored, func(t io.Writer) { writeRestoreRows(t, c.DataDir, done) })
@@ -220,11 +261,10 @@ func writeRestoreRows(t io.Writer, dir string, done cluster.RestoreReport) {
 	if len(done.Revoked) > 0 {
 		writeRow(t, "revoked", strings.Join(done.Revoked, " "))
 	}
-	if len(done.Readmitted) > 0 {
-		writeRow(t, "no longer revoked", strings.Join(done.Readmitted, " ")+": revoke them again")
+	if done.KeptFrom != "" {
+		writeRow(t, "kept", "the secrets, bans and revoked nodes in "+done.KeptFrom)
 	}
 	writeRow(t, "Invites are cancelled. User names and usage are not in a snapshot: they stay in logins.db and usage.db.")
-	writeRow(t, "Nodes that were revoked after the snapshot are no longer revoked: revoke them again. See docs/operations/backup.md.")
 	writeRow(t, restartHint)
 }
 
@@ -251,7 +291,8 @@ func (c *recoverCommand) Run(w *cli) error {
 	}
 
 	warning := fmt.Sprintf("This makes %s the only voter. Changes after index %d are lost. Recover only the voter with the highest term, and then the highest index. The other nodes must rejoin.", found.Node, found.Index)
-	if err := c.confirm(w, warning, "its name", found.Node); err != nil {
+	risks := strings.TrimSpace("Repeat any ban, revocation or removal of a secret that this node has missed. " + describeSecrets(found.Secrets))
+	if err := c.confirm(w, warning+" "+risks, "its name", found.Node); err != nil {
 		if c.JSON {
 			// With --json, the dry run's report was held back so that the output is one document. No other report follows now.
 			err = errors.Join(err, printJSON(w.stdout, found))
@@ -260,6 +301,9 @@ func (c *recoverCommand) Run(w *cli) error {
 	}
 
 	done, err := c.run(true)
+	if err == nil {
+		_, _ = fmt.Fprintln(w.stderr, "Warning:", escapeControls(risks))
+	}
 	return c.printResult(w, done, err, func(t io.Writer) {
 		writeRow(t, "recovered", fmt.Sprintf("%s, generation %d", done.Node, done.NewGeneration))
 		writeRow(t, restartHint)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/console"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/sdk/js"
@@ -77,7 +78,7 @@ func (h *appHandler) getViewer(r *http.Request) (any, error) {
 // Each share link of the console has an empty record in the table, named shares/APP/EXPIRY-RANDOM, and deleting the record ends the link.
 // These constants are the first part of that name, and the most links that a cluster may have.
 const (
-	shareRecords = "shares"
+	shareRecords = cluster.ShareRecords
 	maxShares    = 256 // leaves most of placement.MaxRecords to certificates and invites
 )
 

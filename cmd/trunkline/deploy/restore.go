@@ -52,6 +52,7 @@ type restoration struct {
 	isGuarded       bool // the user has named no backup, so the restore must replace no rooms
 	saved           savedGame
 	replacesCluster bool
+	givenSecret     string // APP_SECRET in the user's variables
 }
 
 // savedGame describes a backup, apart from its rooms and its release.
@@ -106,6 +107,11 @@ func (r *restoration) check(ctx context.Context, backup string) error {
 	}
 	if r.replacesCluster, err = r.needsSnapshot(); err != nil {
 		return err
+	}
+	if r.replacesCluster {
+		if err := r.keeper.call("check_keeps_revocations"); err != nil {
+			return err
+		}
 	}
 	r.chooseVariables()
 	return nil
@@ -206,16 +212,14 @@ func (c nodeConfig) hasDefaultData() bool {
 	return !c.isExternal() && c.keyFile() == nodeConfig{}.keyFile()
 }
 
-// chooseVariables starts from the backup's variables. The secret must be one that the cluster knows.
+// chooseVariables starts from the backup's variables. The secret must be one that the cluster knows, so restoreCluster may replace it.
 func (r *restoration) chooseVariables() {
-	given, secret := r.env.variables["APP_SECRET"], r.saved.env.get("APP_SECRET")
+	r.givenSecret = r.env.variables["APP_SECRET"]
+	secret := r.saved.env.get("APP_SECRET")
 	if h := r.fleet.reference; h != nil && !r.replacesCluster {
 		secret = cmp.Or(h.env.get("APP_SECRET"), secret)
 	} else if !r.keeper.config.hasDefaultData() {
-		secret = cmp.Or(given, secret)
-	}
-	if given != "" && given != secret {
-		r.fleet.say("Warning: the restored game has another APP_SECRET than %s. Remove that line before the next deploy.", r.env.path)
+		secret = cmp.Or(r.givenSecret, secret)
 	}
 	r.env.base, r.env.variables["APP_SECRET"] = withoutFallback(r.saved.env), secret // a drill must not reach the backup's cluster
 }
@@ -232,6 +236,9 @@ func (r *restoration) apply(ctx context.Context) error {
 		if err := r.restoreCluster(); err != nil {
 			return err
 		}
+	}
+	if r.givenSecret != "" && r.givenSecret != r.env.variables["APP_SECRET"] {
+		r.fleet.say("Warning: the restored game has another APP_SECRET than %s. Remove that line before the next deploy.", r.env.path)
 	}
 	if err := r.nodes.converge(ctx); err != nil {
 		return err
@@ -257,32 +264,6 @@ func (r *restoration) apply(ctx context.Context) error {
 	}
 	r.finish()
 	return nil
-}
-
-// restoreCluster gives the first host the backup's table. The other nodes then join it as new ones.
-func (r *restoration) restoreCluster() error {
-	r.fleet.say("Restoring the cluster. The nodes' present data moves to %s", r.asideDirectory())
-	err := r.fleet.each(func(h *host) error {
-		h.isMember, h.status = false, nodeStatus{}
-		if err := h.call("set_node_aside", r.asideDirectory()); err != nil {
-			return err
-		}
-		if r.nodes.toUpgrade[h] { // an older program might not read the snapshot
-			if err := h.call("install_package"); err != nil {
-				return err
-			}
-		}
-		if h.env == "" {
-			return nil
-		}
-		// If this restore is interrupted, the next one keeps the restored cluster, and the secret that it finds.
-		return h.writeEnv(h.env.with(variables{"APP_SECRET": r.env.variables["APP_SECRET"]}))
-	})
-	if err != nil {
-		return err
-	}
-	clear(r.nodes.toUpgrade)
-	return r.keeper.call("restore_node", r.keeper.nodeID)
 }
 
 // start publishes the backup's release under a new name, and gives the app the restored store.

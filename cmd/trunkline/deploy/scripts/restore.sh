@@ -105,10 +105,31 @@ set_node_aside() {
   done
 }
 
-# restore_node ID
+# pack_previous_node prints the node data that a restore has set aside last, if any, as an archive in base64.
+pack_previous_node() {
+  last=
+  for dir in /var/lib/game-before-*; do
+    [ ! -e "$dir/node/member" ] || [ ! -d "$dir/raft" ] || last=$dir
+  done
+  [ -z "$last" ] || tar --create --gzip --directory "$last" raft node | base64 -w 0
+}
+
+check_keeps_revocations() {
+  use_newest_program
+  [[ $(trunkline snapshot restore --help) == *--previous-data-dir* ]] ||
+    fail "its Trunkline is too old to keep bans and removed secrets through a restore; add --upgrade"
+}
+
+# restore_node ID ARCHIVE... prints the restore's report. The archives are uploads from pack_previous_node.
 restore_node() {
+  previous=()
+  for name in "${@:2}"; do
+    mkdir -m 700 "$work/$name.d"
+    tar --extract --gzip --no-same-owner --preserve-permissions --file "$work/$name" --directory "$work/$name.d"
+    previous+=(--previous-data-dir "$work/$name.d")
+  done
   install -d -m 700 /var/lib/trunkline
-  quietly trunkline snapshot restore "$work/backup/cluster.snap" --old-key-file "$work/backup/cluster.key" \
-    --data-dir /var/lib/trunkline --node-id "$1" --yes
+  trunkline snapshot restore "$work/backup/cluster.snap" --old-key-file "$work/backup/cluster.key" "${previous[@]}" \
+    --data-dir /var/lib/trunkline --node-id "$1" --yes --json
   chown -R trunkline: /var/lib/trunkline
 }
