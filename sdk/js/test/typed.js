@@ -8,6 +8,7 @@ import { isId } from "../backend/store/inspect.js";
 import { memoryBucket } from "../backend/testing/backend.js";
 import { inSDK } from "../generate.js";
 import { handlersOf } from "../rooms/server/handlers.js";
+import { Mirror } from "../rooms/server/state/mirror.js";
 import { startGame } from "../rooms/server/testing.js";
 import { BINARY } from "./node.js";
 import { tempDir } from "./stores.js";
@@ -83,19 +84,32 @@ export function typedProject(t) {
   return folder;
 }
 
-/** Loads a typed room without a node or a store. Its `run` runs a function as one of the room's own, and passes it the room's object. */
+/**
+ * Loads a typed room without a node or a store. Its `run` runs a function as one of the room's own, and passes it the room's object.
+ * Its `tick` does so on the engine of real-time ticks, and `save` returns the content for another load's `saved`.
+ */
 export function loadAlone(Class, { saved, ...options } = {}) {
   const warnings = [], { kinds } = handlersOf({ test: Class }, { log: { warn: (line) => warnings.push(line) }, ...options });
   const room = { name: "test", saved, alarm: null, track: (_, action) => action(), setAlarm() {}, checkPosts() {}, storeWhen() {}, skipCommitWhen() {}, signal: new AbortController().signal, committed: async () => false, do() {} };
   kinds.test.load(room);
-  const { host } = room.data;
+  const { host } = room.data, engine = new Mirror();
   return {
     warnings,
     get state() { return host.record.state; },
     run: (action, access) => host.run({ name: "act", action: () => action(host.instance.object), returns: true, access }),
+    tick: (action) => host.run({ name: "act", action: () => action(host.instance.object), returns: true, engine }),
+    save: () => Buffer.from(host.record.encode()),
   };
 }
 
 /** Returns the properties of the built-in objects that a client's key can lead to. */
 export const describeBuiltins = () => [Object, Array, Function, Object.prototype, Array.prototype, Function.prototype, {}.toString, [].push]
   .map((object) => Object.entries(Object.getOwnPropertyDescriptors(object)).sort(([a], [b]) => a.localeCompare(b)));
+
+/** Reports whether a value has an object in two places. */
+export function hasAlias(value, seen = new Set()) {
+  if (typeof value !== "object" || !value) return false;
+  if (seen.has(value)) return true;
+  seen.add(value);
+  return Object.values(value).some((part) => hasAlias(part, seen));
+}

@@ -3,6 +3,7 @@ import { MAX_SEATED_KIND, matchmakerOf } from "../shared/matching.js";
 import { REFUSED, nameOf } from "../shared/protocol.js";
 import { PACKET } from "../shared/realtime/protocol.js";
 import { answer } from "./host/ask.js";
+import { recordConstantsOnce } from "./state/constants.js";
 import { recordBuiltins } from "./state/prototype-pollution.js";
 import { needsNoCommit, receiveMessage } from "./calls/client-calls.js";
 import { DryRun, checkDryRunOption } from "./host/dry-run.js";
@@ -10,11 +11,11 @@ import { Host, isCopy } from "./host/host.js";
 import { inspect, isInspection } from "./host/inspector.js";
 import { Kind } from "./host/kind.js";
 import { matchmakerFor } from "./matching/matchmaker.js";
-import { MAX_TIMEOUT_MS } from "./options.js";
 import { receiveFailure, receivePost } from "./host/posts.js";
 import { RecentErrors } from "./host/recent-errors.js";
 import { Reporter } from "./host/reporter.js";
 import { whileLoading } from "./host/run.js";
+import { checkFunctionTimeout } from "./host/timeout.js";
 import { isServerCall, receiveServerCall } from "./calls/server-calls.js";
 /** @import { Caller, Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
@@ -28,7 +29,7 @@ import { isServerCall, receiveServerCall } from "./calls/server-calls.js";
  * The options that typed rooms add to those of @trunkline/backend.
  * @typedef {object} TypedOptions
  * @property {number} [functionTimeout] the milliseconds after which an async function fails, and changes nothing. A function that blocks the
- *   event loop for that long, and for at least 5 seconds, ends the process instead. There is no limit by default
+ *   event loop for that long, and for at least 5 seconds, ends the process instead. It is 15,000 by default, Infinity turns it off, and it does not apply under a debugger
  * @property {(error: unknown, context: ErrorContext) => unknown} [onError] receives each exception of a typed room, for an error tracker. It is
  *   not awaited, and does not receive refusals
  * @property {readonly ("join" | "tick")[]} [dryRun] the functions that a rollout also runs on its copy of a room, besides the constructor,
@@ -52,9 +53,7 @@ const LARGE_ROOM = 64 << 10;
 export function handlersOf(rooms, options = {}) {
   const { rejoinWait = REJOIN_WAIT_MS, releaseAfter = Infinity, log = console, functionTimeout, onError, dryRun = [], inspect = false } = options;
   if (typeof inspect !== "boolean") throw new TypeError('invalid inspect: pass true or false, such as process.env.INSPECT === "1"');
-  if (functionTimeout !== undefined && !(typeof functionTimeout === "number" && functionTimeout >= 1 && functionTimeout <= MAX_TIMEOUT_MS)) {
-    throw new RangeError(`invalid functionTimeout ${functionTimeout}: use 1 to ${MAX_TIMEOUT_MS} milliseconds, or omit it for no limit`);
-  }
+  checkFunctionTimeout(functionTimeout);
   if (onError !== undefined && typeof onError !== "function") throw new TypeError("invalid onError: pass a function (error, context) => …");
   checkDryRunOption(dryRun);
   if (releaseAfter <= rejoinWait) throw new RangeError(`releaseAfter must exceed the rejoinWait of ${rejoinWait} ms, or users who leave during a crash stay online`);
@@ -69,8 +68,9 @@ export function handlersOf(rooms, options = {}) {
   }
 
   recordBuiltins();
+  queueMicrotask(() => recordConstantsOnce(log)); // the calling module may define constants further down
   const reporter = new Reporter(log, onError, inspect ? new RecentErrors() : undefined);
-  const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], inspect, reporter, maxMessage: options.maxMessage };
+  const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], inspect, reporter, log, maxMessage: options.maxMessage };
   const kinds = [...names].map(([Class, name]) => new Kind(name, Class, names));
   const matchmakers = kinds.filter(({ seats }) => seats).map((kind) => matchmakerKindOf(kind, rooms));
   const typed = [...kinds, ...matchmakers].map((kind) => [kind.name, handlersOfKind(kind, settings)]);
@@ -148,6 +148,7 @@ function load(kind, room, settings) {
   const id = room.name.slice(kind.name.length + 1);
   if (room.name !== nameOf(kind.name, id)) throw new CloseError(REFUSED, "not-found"); // "lobby:" would be a second "lobby"
 
+  recordConstantsOnce(settings.log);
   const host = new Host(kind, room, id, settings), { record, instance, simulation } = host;
   room.data = { host };
   const [missing] = record.doubtfulFields;

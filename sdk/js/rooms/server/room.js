@@ -1,7 +1,8 @@
 // The building blocks of a game's classes: Room, event, refuse and copy.
 
 import { Refusal } from "../shared/errors.js";
-import { isolatedCopy, noteRefusal, runOf } from "./host/run.js";
+import { noteRefusal, runOf } from "./host/run.js";
+import { deepCopy } from "./state/copy.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Asks, Posts, RoomClass } from "../shared/types.js" */
 
@@ -182,5 +183,5 @@ export function refuse(code, detail) {
  * @returns {T}
  */
 export function copy(value) {
-  return isolatedCopy(value, "value");
+  return deepCopy(value, "value");
 }

@@ -2,7 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { MAX_KEY, MAX_TIMEOUT_MS, checkCount, checkOptions } from "./options.js";
-import { isolatedCopy, runOf } from "./host/run.js";
+import { runOf } from "./host/run.js";
+import { deepCopy } from "./state/copy.js";
 
 /**
  * What a task's `work` gets besides its input.
@@ -91,7 +92,7 @@ export class Task {
     const others = without(run.tasks, name, key ?? id);
     if (others.length >= MAX_TASKS) throw new RangeError(`the room has reached its limit of ${MAX_TASKS} pending tasks; cancel some, or use more rooms`);
     const at = delay > 0 ? Math.ceil(Date.now() + delay) : undefined;
-    run.setTasks([...others, { id, name, key, input: isolatedCopy(input, `the input of ${name}`), at }]);
+    run.setTasks([...others, { id, name, key, input: deepCopy(input, `the input of ${name}`), at }]);
     return key ?? id;
   }
 

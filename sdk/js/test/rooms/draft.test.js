@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import _ from "lodash";
 import { z } from "zod";
 import { Room, call, copy, refuse } from "../../rooms/server/rooms.js";
-import { seeded, start } from "../typed.js";
+import { hasAlias, seeded, start } from "../typed.js";
 
 const SEEDS = Number(process.env.SEEDS ?? 4), FUNCTIONS = 120, STEPS = 8, MAX_STATE = 20_000, KEYS = ["a", "b", "c", "n", "7", "length"];
 const QUIET = { info() {}, warn() {}, error() {} };
@@ -151,14 +151,21 @@ test("random functions give the same results, views and saved bytes as on plain 
   for (let seed = 0; seed < SEEDS; seed++) {
     const [ann, bob] = ["ann", "bob"].map((user) => game.as(user).game(`g${seed}`));
     await bob.joined;
-    let saved = text(newState());
+    let expectedState = newState(), saved = text(expectedState);
     for (let i = 0; i < FUNCTIONS; i++) {
-      const name = `seed ${seed}, function ${i}`, model = JSON.parse(saved);
+      const name = `seed ${seed}, function ${i}`, model = structuredClone(expectedState); // it keeps an object that is in two places
       const expected = await Promise.resolve().then(() => new Script(name, model).run()).catch(() => ({ code: "failed" }));
       const result = await ann.act(name).catch((error) => error.outcome === "failed" ? "failed" : error.code);
-      assert.deepEqual(result, expected.code ?? expected, name);
-      ends.add(expected.code ?? "returned");
-      if (!expected.code) saved = text(model);
+      const failure = result === "failed" ? game.failures.at(-1).cause.message : "";
+      if (/are the same object/.test(failure)) {
+        assert.ok(hasAlias(expectedState), name);
+        ends.add("alias");
+      } else {
+        assert.deepEqual(result, expected.code ?? expected, name);
+        ends.add(expected.code ?? "returned");
+        if (!expected.code) expectedState = model;
+        saved = text(expectedState);
+      }
 
       assert.deepEqual([ann.state, bob.state], [JSON.parse(saved), JSON.parse(text(viewOf(JSON.parse(saved), "bob")))], name);
       assert.equal(text((await game.stored(`game:g${seed}`)).state), saved, name);
@@ -166,6 +173,6 @@ test("random functions give the same results, views and saved bytes as on plain 
     for (const [state, before] of snapshots) assert.equal(text(state), before);
     snapshots.clear();
   }
-  assert.deepEqual([...ends].sort(), ["failed", "no", "returned"]);
-  for (const error of game.failures) assert.match(error.cause.message, /a bug/);
+  assert.deepEqual([...ends].sort(), ["alias", "failed", "no", "returned"]);
+  for (const error of game.failures) assert.match(error.cause.message, /a bug|are the same object/);
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Room, copy, refuse } from "../../rooms/server/rooms.js";
-import { describeBuiltins, loadAlone, seeded } from "../typed.js";
+import { describeBuiltins, hasAlias, loadAlone, seeded } from "../typed.js";
 
 const SEEDS = Number(process.env.SEEDS ?? 6), ROOMS = 4, FUNCTIONS = 60, MAX_STATE = 3000;
 const KEYS = ["a", "b", "c", "a", "b", "c", "constructor", "toString"], CLIENT_KEYS = ["a", "__proto__", "constructor", "prototype", "toString", "push"];
@@ -13,6 +13,8 @@ function newConstants() {
   return [row, {}, { a: row, b: { c: 1 }, c: 2 }, [{ a: 1 }, { a: [] }]];
 }
 
+const CONSTANTS = newConstants();
+
 const isObject = (value) => typeof value === "object" && value !== null;
 const contains = (value, part) => value === part || isObject(value) && Object.values(value).some((each) => contains(each, part));
 
@@ -21,8 +23,8 @@ class Script {
   observed = [];
   #aliases = [];
 
-  constructor(seed, room, constants, isModel) {
-    Object.assign(this, { random: seeded(seed), room, constants, isModel });
+  constructor(seed, room, constants, isModel, isTick) {
+    Object.assign(this, { random: seeded(seed), room, constants, isModel, isTick });
   }
 
   pick(list) {
@@ -42,11 +44,10 @@ class Script {
     else parent[this.pick(KEYS)] = value;
   }
 
-  /** Returns a constant that this function has not used, or an object around it. Two uses could form a cycle. */
+  /** Returns a constant, or an object around it. */
   constant() {
-    const constant = this.pick(this.constants) ?? {};
-    this.constants = [];
-    return this.pick([constant, constant, [constant], { b: constant }, copy(constant)]);
+    const constant = this.pick(this.constants);
+    return this.pick([constant, constant, [constant], { b: constant }]);
   }
 
   writeWithClientKeys() {
@@ -63,13 +64,12 @@ class Script {
   operations = [
     () => this.put(this.walk(), this.random()),
     () => this.put(this.walk(), this.random()),
-    () => this.put(this.walk(), this.constant()),
-    () => this.put(this.walk(), this.constant()),
+    () => this.put(this.walk(), copy(this.constant())),
     () => this.#aliases.push(this.walk()),
     () => this.put(this.pick(this.#aliases) ?? {}, this.pick([1, [], { a: 1 }])),
     () => this.observed.push(JSON.stringify(this.walk())),
-    () => this.random() < 0.3 && this.writeWithClientKeys(),
-    () => this.random() < 0.2 && (this.room.state = { ...this.room.state, c: this.constant() }),
+    () => this.random() < 0.3 && !this.isTick && this.writeWithClientKeys(),
+    () => this.random() < 0.2 && (this.room.state = { ...this.room.state, c: [] }),
     () => {
       const parent = this.walk(), item = { a: 0 };
       this.put(parent, item);
@@ -88,10 +88,22 @@ class Script {
     },
   ];
 
-  /** Runs the remaining steps. It is synchronous until it decides to await, which lets the other rooms run. */
-  run(steps = 12) {
+  /** A function either adds a constant, or may await, which lets the other rooms run. */
+  start() {
+    const addsConstant = this.random() < 0.4;
+    if (!addsConstant) return this.run(8, !this.isTick);
+    const constant = this.constant();
+    this.room.state[this.pick(KEYS)] = constant;
+    try {
+      return this.run(3, false);
+    } finally {
+      if (this.isTick) this.room.state.last = constant; // a tick cannot see a constant that has left the state again
+    }
+  }
+
+  run(steps, mayAwait) {
     for (let left = steps; left > 0; left--) {
-      if (this.random() < 0.1) return Promise.resolve().then(() => this.run(left - 1));
+      if (mayAwait && this.random() < 0.1) return Promise.resolve().then(() => this.run(left - 1, true));
       this.pick(this.operations)();
     }
     const end = this.random();
@@ -100,38 +112,60 @@ class Script {
   }
 }
 
-/** Plays one room, and counts how its functions ended. */
-async function play(seed, constants, ends) {
-  const room = loadAlone(class extends Room { state = { a: constants[2], b: [] }; });
-  let saved = JSON.stringify({ a: newConstants()[2], b: [] });
+const partsOf = (value) => isObject(value) ? [value, ...Object.values(value).flatMap(partsOf)] : [];
 
-  for (let i = 0; i < FUNCTIONS && saved.length < MAX_STATE; i++) {
-    const name = `seed ${seed}, function ${i}`, model = { state: JSON.parse(saved) };
-    const result = await Promise.resolve().then(() => new Script(name, model, newConstants(), true).run()).catch((error) => error);
-    const outcome = await room.run((object) => new Script(name, object, constants, false).run()).catch((error) => ({ error }));
+/** Copies a model's state as a room does: each place gets its own copy of a constant, and other objects keep their places. */
+function stored(value, constants, copies = new Map()) {
+  if (!isObject(value)) return value;
+  if (copies.has(value)) return copies.get(value);
+  const entries = Object.entries(value).map(([key, part]) => [key, stored(part, constants, copies)]);
+  const result = Array.isArray(value) ? entries.map(([, part]) => part) : Object.fromEntries(entries);
+  if (!constants.includes(value)) copies.set(value, result);
+  return result;
+}
 
-    // Functions that await while they hold the same constant may fail, but must then change nothing.
-    if (/^state\S* is an object that two rooms use/.test(outcome.error?.cause.message)) {
-      ends.push("conflict");
+class Game extends Room {
+  state = { a: CONSTANTS[2], b: [] };
+}
+
+/** Plays one room with calls, ticks and reloads, and counts how its functions ended. */
+async function play(seed, ends) {
+  const random = seeded(seed);
+  let room = loadAlone(Game), expected = copy(new Game().state);
+
+  for (let i = 0; i < FUNCTIONS && JSON.stringify(expected).length < MAX_STATE; i++) {
+    if (random() < 0.1) room = loadAlone(Game, { saved: room.save() });
+    const name = `seed ${seed}, function ${i}`, isTick = random() < 0.4;
+    const model = { state: structuredClone(expected) }, constants = newConstants(), parts = partsOf(constants);
+    const result = await Promise.resolve().then(() => new Script(name, model, constants, true, isTick).start()).catch((error) => error);
+    const act = (object) => new Script(name, object, CONSTANTS, false, isTick).start();
+    const outcome = await (isTick ? room.tick(act) : room.run(act)).catch((error) => ({ error }));
+
+    const message = outcome.error?.cause.message ?? "", changesConstant = JSON.stringify(constants) !== JSON.stringify(newConstants());
+    if (/are the same object/.test(message)) {
+      assert.ok(hasAlias(expected), name);
+      ends.push("alias");
+    } else if (changesConstant && Array.isArray(result)) {
+      assert.match(message, /a constant that was changed/, name);
+      ends.push("constant");
     } else {
       assert.deepEqual(outcome.value ?? outcome.refused ?? "failed", Array.isArray(result) ? result : result.code ?? "failed", outcome.error ?? name);
-      if (Array.isArray(result)) saved = JSON.stringify(model.state);
+      if (Array.isArray(result)) expected = stored(model.state, parts);
       ends.push(Array.isArray(result) ? "returned" : result.message);
     }
-    assert.equal(JSON.stringify(room.state), saved, name);
+    assert.equal(JSON.stringify(room.state), JSON.stringify(expected), name);
   }
 }
 
-// Each room behaves as if it had its own copy of every constant, and no function changes a constant or a prototype.
+// A function works as on plain objects, or fails and changes nothing. No function changes a constant or a prototype.
 test("random functions in several rooms match a plain model", async () => {
   const builtins = describeBuiltins(), ends = [];
   for (let seed = 0; seed < SEEDS; seed++) {
-    const constants = newConstants();
-    await Promise.all(Array.from({ length: ROOMS }, (_, room) => play(`${seed}.${room}`, constants, ends)));
-    assert.equal(JSON.stringify(constants), JSON.stringify(newConstants()), `seed ${seed}`);
-    assert.deepEqual(constants.map(Object.getOwnPropertyDescriptors), newConstants().map(Object.getOwnPropertyDescriptors));
+    await Promise.all(Array.from({ length: ROOMS }, (_, room) => play(`${seed}.${room}`, ends)));
+    assert.equal(JSON.stringify(CONSTANTS), JSON.stringify(newConstants()), `seed ${seed}`);
+    assert.deepEqual(CONSTANTS.map(Object.getOwnPropertyDescriptors), newConstants().map(Object.getOwnPropertyDescriptors));
     assert.deepEqual(describeBuiltins(), builtins);
   }
-  assert.deepEqual([...new Set(ends)].sort(), ["a bug", "conflict", "missing", "no", "returned", "the write would leave the state"]);
-  assert.ok(ends.filter((end) => end === "conflict").length < ends.length / 10);
+  assert.deepEqual([...new Set(ends)].sort(), ["a bug", "alias", "constant", "missing", "no", "returned", "the write would leave the state"]);
+  assert.ok(ends.filter((end) => end === "returned").length > ends.length / 3);
 });

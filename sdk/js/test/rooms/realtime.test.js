@@ -9,7 +9,7 @@ import { connect } from "../../rooms/page/client.js";
 import { RealtimeRoom, Room, call, event, handlersOf, input, kick, refuse, task } from "../../rooms/server/rooms.js";
 import { describeBuiltins, gatedBucket, start, when } from "../typed.js";
 
-const FIRST = { trail: [] };
+const FIRST = { trail: [] }, ITEM = { uses: [] };
 
 class Scores extends Room {
   state = { points: [] };
@@ -167,7 +167,7 @@ test("a room that is blocked in an ask answers with its ticks so far", async (t)
 });
 
 test("a constant is copied, in the initial state and when a tick adds it", async (t) => {
-  const { game, ann, tick, warnings } = await open(t), ITEM = { uses: [] };
+  const { game, ann, tick, warnings } = await open(t);
   actions.tick = ({ state }) => {
     state.first.trail.push(state.ticks);
     state.item?.uses.push(state.ticks);
@@ -176,10 +176,6 @@ test("a constant is copied, in the initial state and when a tick adds it", async
   await tick(3);
   assert.deepEqual([ann.state.first, ann.state.second, ann.state.item], [{ trail: [1, 2, 3] }, { trail: [] }, { uses: [2, 3] }]);
   assert.deepEqual([FIRST, ITEM, (await game.as("ann").arena("2").joined).first, warnings], [{ trail: [] }, { uses: [] }, { trail: [] }, []]);
-
-  actions.tick = ({ state }) => void (state.other = { ...ITEM }).uses.push("leak");
-  await tick(2);
-  assert.match(warnings.join(), /"uses" was added before and has changed/);
 });
 
 test("calls, server calls, tasks, events and kicks mix with ticks", async (t) => {

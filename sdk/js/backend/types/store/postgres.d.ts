@@ -15,8 +15,9 @@ export type PostgresOptions = {
     table?: string;
 };
 /**
- * Returns a bucket in a table of PostgreSQL. Its first call creates the table if that is missing, and refuses a database that could
- * lose or hide a commit. Calls that wait for a connection share one statement, so many rooms need only a small pool.
+ * Returns a bucket in a table of PostgreSQL. Its first call creates the table if that is missing, closes it to public roles, and
+ * refuses a database that could lose or hide a commit. Calls that wait for a connection share one statement, so many rooms need only a
+ * small pool.
  * @param {PostgresPool} pool @param {PostgresOptions} [options] @returns {Bucket}
  */
 export declare function postgresBucket(pool: PostgresPool, options?: PostgresOptions): Bucket;

@@ -2,8 +2,9 @@
 // exception that those could explain is inconclusive, and is not reported. docs/internals/design/typed-rooms.md has the rules.
 
 import { isRecord } from "../../shared/json.js";
+import { copyState } from "../state/copy.js";
 import { seal } from "../state/seal.js";
-import { currentRun, isolatedCopy } from "./run.js";
+import { currentRun } from "./run.js";
 /** @import { Host } from "./host.js" */
 /** @import { Caller } from "./run.js" */
 
@@ -76,7 +77,7 @@ export class DryRun {
   #worksOnceRepaired(visitor) {
     const host = this.#host, { record, instance, hasReadPlaceholder } = host;
     host.hasReadPlaceholder = false;
-    const failure = this.#tryView(visitor, seal(withMissing(record.state, seal(isolatedCopy(instance.firstState, "state")))));
+    const failure = this.#tryView(visitor, seal(withMissing(record.state, seal(copyState(instance.firstState)))));
     const hasBypassed = hasReadPlaceholder && !host.hasReadPlaceholder;
     host.hasReadPlaceholder ||= hasReadPlaceholder;
     return !failure && !hasBypassed;

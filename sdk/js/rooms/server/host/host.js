@@ -31,10 +31,11 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
  * @property {boolean} [returns] whether the caller gets the result
  * @property {boolean} [hasSafeInput] whether the input is known to name no built-in, which allows a cheaper check
  * @property {boolean} [lacksCaller] whether nobody could receive a refusal. One that is thrown, as by `ask`, then counts as an exception
+ * @property {boolean} [isCheckpointed] whether the change can wait for a real-time room's next checkpoint
  * @property {Snapshot} [snapshot] what a read-only function sees instead of the current room
  */
 /** A function to run. `create` has rules of its own. @typedef {Invocation & Action} Step */
-/** @typedef {{ rejoinWait: number, functionTimeout?: number, maxMessage?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter }} Settings */
+/** @typedef {{ rejoinWait: number, functionTimeout?: number, maxMessage?: number, dryRun: readonly ("join" | "tick")[], inspect: boolean, reporter: Reporter, log: { warn: (line: string) => void } }} Settings */
 
 /** The size limit of a call's result as JSON, in bytes, because results are kept for retries. The answer to an `ask` is exempt. */
 const MAX_RESULT = 32 << 10;
@@ -72,6 +73,7 @@ export class Host {
       id: Symbol(kind.name),
       isCopy: this.isCopy,
       clients: kind.clients,
+      fieldNames: () => this.instance.fieldNames,
       nameOf: (Class, otherID) => kind.nameOfRoom(Class, otherID),
       nameOfMember: (member) => this.instance.memberNames.get(member) ?? "",
       sessions: () => {
@@ -167,7 +169,7 @@ export class Host {
   }
 
   /**
-   * A synchronous function ends without yielding, so that no other room sees its writes to constants.
+   * A synchronous function ends without yielding, so that its writes to constants are undone before another room runs.
    * @param {Step} step @returns {Outcome | Promise<Outcome>}
    */
   #execute(step) {
@@ -196,7 +198,7 @@ export class Host {
     const { returns, lacksCaller } = step;
     let hasSucceeded = false;
     try {
-      run.checkWrites(Boolean(step.hasSafeInput) && "result" in end); // an exception may come from damage that a quick check missed
+      run.builtins.check(Boolean(step.hasSafeInput) && "result" in end); // an exception may come from damage that a quick check missed
       if ("error" in end) throw end.error;
       const { result } = end;
       if (result instanceof Refusal) return outcomeOf(result);
@@ -205,7 +207,7 @@ export class Host {
       const value = returns ? copyJSON(result, "result") : undefined; // it may contain drafts
       if (run.access !== "read") checkResult(value);
       if (run.events.length) checkEvents(run.events, this.settings.maxMessage);
-      if (run.access === "write") this.#apply(run, Boolean(step.mirror));
+      if (run.access === "write") this.#apply(run, Boolean(step.isCheckpointed));
       hasSucceeded = true;
       return { value };
     } catch (error) {

@@ -6,6 +6,7 @@ import { RealtimeSettings } from "../realtime/settings.js";
 import { Input, RealtimeRoom } from "../realtime-room.js";
 import { Room, RoomEvent, construct } from "../room.js";
 import { Seats } from "../seats.js";
+import { dataFieldsOf, lockFields } from "./fields.js";
 import { adopt, runOf } from "./run.js";
 import { Task, definitionOf } from "../task.js";
 /** @import { Definition, RoomClass } from "../../shared/types.js" */
@@ -17,12 +18,14 @@ const HOOKS = ["migrate", "migrateBack", "view", "join", "leave", "alarm", "tick
 /** The names that a call (first list) or a kind (second list) cannot have, because a page's room handle or game object uses them. */
 const TAKEN_BY_HANDLES = ["id", "state", "status", "waiting", "error", "joined", "subscribe", "on", "close", "then", "toJSON"];
 const TAKEN_BY_GAMES = ["user", "close", "then", "toJSON"];
+const SETTINGS = ["id", "version", "tickEvery", "decimals", "inputsPerPacket"];
 const DEFAULT_TICK_MS = 1000;
 
 /** One typed kind of room. It checks its class when the backend starts, holds the version and tick interval, and creates rooms' objects. */
 export class Kind {
   #Class;
   #all;
+  #sample;
 
   /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
   constructor(name, Class, all) {
@@ -34,6 +37,9 @@ export class Kind {
 
     const sample = construct(Class, "");
     checkMembers(Class.name, sample);
+    this.#sample = sample;
+    const hasObjects = dataFieldsOf(sample).some(([, value]) => typeof value === "object");
+    if (hasObjects) lockFields(construct(Class, ""), sample); // fails at startup, rather than in the first room
     /** The initial state of the room with an empty ID, as of the backend's start. @type {unknown} */
     this.sampleState = sample.state ?? {};
     this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
@@ -72,7 +78,9 @@ export class Kind {
 
   /** @param {string} id @param {RoomContext} context */
   instantiate(id, context) {
-    return new Instance(construct(this.#Class, id), context);
+    const object = construct(this.#Class, id);
+    lockFields(object, this.#sample);
+    return new Instance(object, context);
   }
 }
 
@@ -94,6 +102,8 @@ export class Instance {
   constructor(object, context) {
     this.object = object;
     this.firstState = object.state ?? {};
+    /** The game's own public fields, for error messages. */
+    this.fieldNames = dataFieldsOf(object).map(([name]) => name).filter((name) => !SETTINGS.includes(name));
     for (const [name, member] of Object.entries(object)) {
       if (member instanceof Call) this.calls.set(name, member);
       if (member instanceof Input) this.inputs.set(name, member);

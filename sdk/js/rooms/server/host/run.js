@@ -2,14 +2,14 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { copyJSON } from "../../shared/json.js";
 import { encodeUse } from "../../shared/protocol.js";
 import { expectedVersionOf } from "../client-version.js";
-import { deepCopy } from "../state/copy.js";
-import { Draft } from "../state/draft.js";
+import { ConstantGuard } from "../state/constants.js";
+import { drafts } from "../state/draft.js";
 import { BuiltinWatch } from "../state/prototype-pollution.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { EventMessage } from "../../shared/protocol.js" */
 /** @import { RoomClass } from "../../shared/types.js" */
 /** @import { ClientVersions } from "../client-version.js" */
-/** @import { Mirror } from "../realtime/mirror.js" */
+/** @import { Engine, Transaction } from "../state/engine.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
 
@@ -25,7 +25,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
  * @property {Caller} [caller]
  * @property {Access} [access]
  * @property {boolean} [isTask] whether the function is one of a task's handlers
- * @property {Mirror} [mirror] replaces the draft in a real-time room's ticks and inputs
+ * @property {Engine} [engine] provides the writable state. A real-time room's ticks and inputs have their own
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
@@ -36,6 +36,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
  * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {ClientVersions} clients
+ * @property {() => string[]} fieldNames lists the public fields that hold data, and are read-only
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
  * @property {() => Session[]} sessions
@@ -49,6 +50,7 @@ export class MisuseError extends Error {}
 
 /** Matches the engines' errors for a write to a frozen object. */
 const FROZEN = /read.?only|not extensible|delete property|deleteProperty/;
+export const FIELD_ADVICE = "keep data in state, which alone is saved, or in a #private field if the room can rebuild it";
 /** Completes the error of a function that exceeds its access. */
 export const PLACES = {
   read: "a view or an asked method",
@@ -115,16 +117,6 @@ export function noteRefusal(code) {
   if (run) run.refusedWith = code;
 }
 
-/**
- * Returns a deep copy of a value, without the writes that other functions have made to a constant in it.
- * @param {unknown} value @param {string} name @returns {any}
- */
-export function isolatedCopy(value, name) {
-  const current = runs.getStore();
-  if (typeof current === "object") return current.copy(value, name);
-  return deepCopy(value, name, current === undefined ? undefined : {});
-}
-
 /** One run of one function of a room. It collects the function's effects, such as the new state, posts and tasks, and applies none of them. */
 export class Run {
   hasEnded = false;
@@ -142,19 +134,17 @@ export class Run {
   /** @type {{ user: string, code: string }[]} */
   kicks = [];
   builtins = new BuiltinWatch();
-  #hasAwaited = false;
   #caller;
   #isTask;
   #before;
   #online;
   #alarmAt;
-  /** @type {Draft | undefined} */
-  #draft;
-  #mirror;
+  /** Only a function that may write has these. @type {{ transaction: Transaction, constants: ConstantGuard } | undefined} */
+  #writing;
   #admitted;
 
   /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
-  constructor(context, { state, online, alarmAt, tasks, admitted }, { name, caller = {}, access = "write", depth = 0, isTask = false, mirror }) {
+  constructor(context, { state, online, alarmAt, tasks, admitted }, { name, caller = {}, access = "write", depth = 0, isTask = false, engine = drafts }) {
     this.name = name;
     this.depth = depth;
     this.context = context;
@@ -165,8 +155,10 @@ export class Run {
     this.#online = online;
     this.#alarmAt = alarmAt;
     this.#before = state;
-    this.#mirror = mirror;
     this.#admitted = admitted;
+    if (access !== "write") return;
+    const constants = new ConstantGuard(context.id, (text) => this.warn("constant", text));
+    this.#writing = { transaction: engine.begin(state, { constants, builtins: this.builtins }), constants };
   }
 
   /** Calls a function with this run as the current one. @template T @param {() => T} action */
@@ -225,12 +217,12 @@ export class Run {
 
   get state() {
     this.hasReadRoom = true;
-    return this.access === "write" ? this.#writable.state : this.#before;
+    return this.#writing ? this.#writing.transaction.state : this.#before;
   }
 
   set state(state) {
     this.#requireWrite("replace the state");
-    this.#writable.state = state;
+    if (this.#writing) this.#writing.transaction.state = state;
   }
 
   /** @param {number | null} time */
@@ -287,11 +279,12 @@ export class Run {
     this.context.warn(this.name, topic, text);
   }
 
-  /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
+  /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if the room cannot take it. */
   finishState() {
-    if (!this.#mirror) return this.#draft?.finish() ?? this.#before;
-    this.#mirror.open(this.#before);
-    return this.#mirror.seal((topic, text) => this.warn(topic, text));
+    if (!this.#writing) return this.#before;
+    const state = this.#writing.transaction.finish();
+    this.#writing.constants.check();
+    return state;
   }
 
   /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
@@ -300,54 +293,30 @@ export class Run {
     if (this.access === "unsaved" || this.access === "work") {
       return new MisuseError(`${error.message}; cannot change the state in ${PLACES[this.access]}`, { cause: error });
     }
-    const paths = this.#draft?.findFrozen().join(" or ");
-    return paths ? new TypeError(`${error.message}; ${paths} is frozen, so assign copy(value) to change it`, { cause: error }) : error;
+    const paths = this.#writing?.transaction.findFrozen().join(" or "), fields = this.context.fieldNames();
+    const hints = [];
+    if (paths) hints.push(`${paths} is frozen, so assign copy(value) to change it`);
+    if (fields.length) hints.push(`a room's public fields (${fields.join(", ")}) are read-only: ${FIELD_ADVICE}`);
+    return hints.length ? new TypeError([error.message, ...hints].join("; "), { cause: error }) : error;
   }
 
-  /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
-  checkWrites(isQuick) {
-    try {
-      this.#draft?.added.check();
-    } finally {
-      this.builtins.check(isQuick);
-    }
-  }
-
-  /** @param {unknown} value @param {string} name */
-  copy(value, name) {
-    return deepCopy(value, name, this.hasEnded ? undefined : { added: this.#draft?.added, room: this.context.id });
-  }
-
-  /** Call it when the function has returned a promise. */
+  /** Call it when the function has returned a promise. Other rooms run meanwhile, and must not see its writes to constants. */
   suspend() {
-    this.#hasAwaited = true;
-    this.#draft?.added.suspend();
+    this.#writing?.constants.undo();
   }
 
-  /** @param {Promise<unknown>} running the function's promise. Its later writes to added objects are undone when it settles */
+  /** @param {Promise<unknown>} running the function's promise. Its later writes to constants are undone when it settles */
   timeOut(running) {
     this.hasTimedOut = true;
-    this.#draft?.added.timeOut(running);
+    const undo = () => this.#writing?.constants.undo();
+    running.then(undo, undo);
   }
 
   /** @param {boolean} [hasSucceeded] */
   end(hasSucceeded = false) {
     this.hasEnded = true;
-    this.#draft?.added.end(hasSucceeded);
-    if (!hasSucceeded) this.#mirror?.discard();
-  }
-
-  /** @returns {{ state: object }} */
-  get #writable() {
-    return this.#mirror?.open(this.#before) ?? this.#openDraft();
-  }
-
-  #openDraft() {
-    if (this.#draft) return this.#draft;
-    this.#draft = new Draft(this.#before, this.context.id, this.builtins, (topic, text) => this.warn(topic, text));
-    if (this.#hasAwaited) this.#draft.added.suspend();
-    if (this.hasEnded) this.#draft.added.end(false);
-    return this.#draft;
+    this.#writing?.transaction.end(hasSucceeded);
+    this.#writing?.constants.end(hasSucceeded);
   }
 
   /** @param {string} action */

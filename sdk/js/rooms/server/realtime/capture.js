@@ -1,5 +1,5 @@
 import { MAX_DEPTH, checkJSON, isPrimitive, isRecord } from "../../shared/json.js";
-import { isSealed } from "./mirror.js";
+import { isSealed } from "../state/mirror.js";
 
 /**
  * Returns a view that can never change, because later deltas refer to it. It copies all but the parts of the state, drops undefined

@@ -6,10 +6,10 @@ import { MAX_PACKET, readPacketHeader } from "../../shared/realtime/protocol.js"
 import { callerOf, currentRun } from "../host/run.js";
 import { isThenable } from "../host/timeout.js";
 import { validate } from "../calls/validate.js";
+import { Mirror } from "../state/mirror.js";
 import { onlineSetOf } from "../views/events.js";
 import { FrameStream } from "./frame-stream.js";
 import { Inputs } from "./inputs.js";
-import { Mirror } from "./mirror.js";
 import { PacketBudget } from "./packet-budget.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "../host/host.js" */
@@ -89,7 +89,7 @@ export class Simulation {
     try {
       await this.#applyAll(this.#usesOf(this.inputs.take(onlineSetOf(host.record.online))));
       const action = () => synchronous(object.tick?.(this.settings.tickEvery));
-      if (object.tick) await host.runIfPresent({ name: "tick", action, mirror: this.#mirror, lacksCaller: true });
+      if (object.tick) await host.runIfPresent({ name: "tick", action, engine: this.#mirror, isCheckpointed: true, lacksCaller: true });
     } finally {
       this.tick++;
       this.#deltas.byBase.clear();
@@ -126,7 +126,7 @@ export class Simulation {
     };
 
     try {
-      const { refused } = await host.runIfPresent({ name, action, caller: callerOf(session), mirror: this.#mirror });
+      const { refused } = await host.runIfPresent({ name, action, caller: callerOf(session), engine: this.#mirror, isCheckpointed: true });
       if (!refused || online.length === 1 || host.record.phase !== "present") return;
       for (const part of [online.slice(0, passed), online.slice(passed + 1)]) await this.#applyAll(part);
     } catch (error) {

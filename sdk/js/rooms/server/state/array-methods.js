@@ -69,9 +69,11 @@ export function fasterMethodsOf(nodeOf, unmark) {
   /** @type {Method} */
   function search(node, native, [wanted, ...rest]) {
     if (typeof wanted !== "object" || !wanted) return native.call(node.content, wanted, ...rest);
-    const content = node.ownContent(), { added } = node.draft, wantedNode = nodeOf(wanted);
-    if (wantedNode?.draft === node.draft) return native.call(content, wantedNode, ...rest);
-    return native.call(content.map((/** @type {unknown} */ slot) => added.resolve(unmark(slot))), added.resolve(wanted), ...rest);
+    const content = node.ownContent(), wantedNode = nodeOf(wanted);
+    if (wantedNode?.draft !== node.draft) return native.call(content.map(unmark), wanted, ...rest);
+    if (!node.draft.aliased?.has(wantedNode.base)) return native.call(content, wantedNode, ...rest);
+    // The function may have read the object from its other place.
+    return native.call(content.map((/** @type {unknown} */ slot) => slot === wantedNode.base ? wantedNode : slot), wantedNode, ...rest);
   }
 
   /** @type {Record<string, Method>} */

@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { step } from "../../shared/json.js";
 import { fasterMethodsOf } from "./array-methods.js";
 import { FORBIDDEN_KEY } from "./prototype-pollution.js";
-import { shallowCopy } from "./shallow.js";
+import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 /** @import { Draft } from "./draft.js" */
 /** @import { Place } from "./seal.js" */
 
@@ -41,6 +41,8 @@ export class DraftNode {
   depth;
   /** Where the Sealer has met the node. @type {Place | undefined} */
   place;
+  /** Where the Sealer has met it again. @type {Place | undefined} */
+  secondPlace;
   /** The nodes of the parts that were read while `content` is `base`, so that reading copies nothing. @type {Map<string | number, DraftNode> | undefined} */
   children;
   /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */
@@ -63,6 +65,16 @@ export class DraftNode {
     this.proxy = new Proxy(Array.isArray(base) ? new ArrayTarget() : new RecordTarget(), this);
   }
 
+  /** Whether the function has changed this level, as opposed to a part of it. */
+  get isWritten() {
+    if (this.content === this.base) return false;
+    const content = shallowCopy(this.content);
+    forEachObject(content, (slot, key) => {
+      if (slot instanceof DraftNode) content[key] = slot.base;
+    });
+    return !isShallowEqual(content, this.base);
+  }
+
   /** Returns the content, which is no longer `base`. */
   ownContent() {
     if (this.content !== this.base) return this.content;
@@ -75,7 +87,7 @@ export class DraftNode {
   /** Returns what the function gets for a value of the content, and keeps a new node in its slot. @param {unknown} slot @param {string | number} key */
   read(slot, key) {
     if (typeof slot !== "object" || !slot || slot instanceof DraftNode || slot instanceof Added) return this.release(slot, key);
-    const node = this.children?.get(key) ?? new DraftNode(this.draft, slot, this, key);
+    const node = this.children?.get(key) ?? this.#nodeFor(slot, key);
     if (this.content === this.base) (this.children ??= new Map()).set(key, node);
     else this.content[key] = node;
     return node.proxy;
@@ -85,8 +97,9 @@ export class DraftNode {
   release(slot, key) {
     if (typeof slot !== "object" || !slot) return slot;
     if (slot instanceof DraftNode) return slot.proxy;
-    if (slot instanceof Added) return this.draft.added.read(slot.object, this.#pathTo(key));
-    return new DraftNode(this.draft, slot, this, key).proxy;
+    if (!(slot instanceof Added)) return this.#nodeFor(slot, key).proxy;
+    this.draft.exposeAdded(this.#pathTo(key));
+    return slot.object;
   }
 
   /** Returns what the content holds for an assigned value. @param {unknown} value @param {string | number} key */
@@ -95,12 +108,11 @@ export class DraftNode {
     if (wasMissing) this.#missing = undefined;
     if (typeof value !== "object" || !value) return value;
 
-    const node = nodeOf(value), { added } = this.draft, replaced = this.content[key];
+    const node = nodeOf(value), replaced = this.content[key];
     if (node?.draft === this.draft) return node;
-    // `(state.hand ??= EMPTY).push(card)` reads the object through the assignment.
-    if (wasMissing) added.addAndRead(value, this.#pathTo(key));
-    else added.add(value, this.#pathTo(key), replaced instanceof Added ? replaced.object : undefined);
-    return new Added(value);
+    const path = this.#pathTo(key), object = this.draft.add(value, path, replaced instanceof Added ? replaced.object : undefined);
+    if (wasMissing) this.draft.exposeAdded(path); // `(state.hand ??= []).push(card)` reads the object through the assignment
+    return new Added(object);
   }
 
   /** @param {object} target @param {string | symbol} key */
@@ -120,7 +132,7 @@ export class DraftNode {
 
   /** @param {any} target @param {string | symbol} key @param {unknown} value */
   set(target, key, value) {
-    if (key === "__proto__") throw new TypeError(`${this.#path()} ${FORBIDDEN_KEY}`);
+    if (key === "__proto__") throw new TypeError(`${this.path()} ${FORBIDDEN_KEY}`);
     if (this.isLocked) target[key] = value;
     this.ownContent()[key] = typeof key === "symbol" ? value : this.accept(value, key);
     return true;
@@ -173,13 +185,23 @@ export class DraftNode {
   }
 
   /** The path at which the function first read this part. @returns {string} */
-  #path() {
+  path() {
     return this.#parent ? this.#parent.#pathTo(this.#key)() : "";
   }
 
-  /** Only errors and warnings need a path, so it is computed on demand. @param {string | number} key */
+  /** An object that is in several places gets one node, so that they compare as equal. @param {object} base @param {string | number} key */
+  #nodeFor(base, key) {
+    const { draft } = this;
+    if (!draft.aliased?.has(base)) return new DraftNode(draft, base, this, key);
+    draft.aliasedNodes ??= new Map();
+    const node = draft.aliasedNodes.get(base) ?? new DraftNode(draft, base, this, key);
+    draft.aliasedNodes.set(base, node);
+    return node;
+  }
+
+  /** Only errors need a path, so it is computed on demand. @param {string | number} key */
   #pathTo(key) {
-    return () => this.#parent ? this.#path() + step(Array.isArray(this.base) && /^\d+$/.test(String(key)) ? Number(key) : key) : String(key);
+    return () => this.#parent ? this.path() + step(Array.isArray(this.base) && /^\d+$/.test(String(key)) ? Number(key) : key) : String(key);
   }
 }
 

@@ -1,35 +1,47 @@
-import { step } from "../../shared/json.js";
-import { AddedObjects } from "./added-objects.js";
-import { Added, DraftNode } from "./draft-node.js";
-import { Sealer } from "./seal.js";
-/** @import { BuiltinWatch } from "./prototype-pollution.js" */
+import { isContainer } from "../../shared/json.js";
+import { aliasError, aliasedIn, formatPath, isAliased, placesOf, setAliased } from "./aliases.js";
+import { deepCopy } from "./copy.js";
+import { DraftNode, nodeOf } from "./draft-node.js";
+import { PrototypeHider } from "./prototype-pollution.js";
+import { Sealer, pathOf } from "./seal.js";
+import { commonPrefix, forEachObject } from "./shallow.js";
+/** @import { Path } from "./constants.js" */
+/** @import { Engine, Guards, Transaction } from "./engine.js" */
 
-/** One function's writable state. DraftNodes cover the parts that the room already had, and AddedObjects those that the function adds. */
+let lastID = 0;
+
+/** The engine that runs each function on a Draft of its own. @type {Engine} */
+export const drafts = { begin: (state, guards) => new Draft(state, guards) };
+
+/**
+ * One function's writable state. DraftNodes cover the parts that the room already had. An object that the function adds keeps its identity
+ * until the function ends, so that `list.push(p); p.x = 1` works.
+ * @implements {Transaction}
+ */
 export class Draft {
+  /** The nodes of objects that may be in several places. @type {Map<object, DraftNode> | undefined} */
+  aliasedNodes;
+  #id = ++lastID;
   /** Wraps the state, so that a function can also replace it. */
   #root;
   /** @type {Sealer | undefined} */
   #sealer;
-  /** The state that the function has assigned. @type {{ object: object, proxy: object } | undefined} */
-  #replacement;
+  /** The objects that the function has assigned. @type {Set<object> | undefined} */
+  #added;
+  #hider = new PrototypeHider();
 
-  /** @param {object} before @param {symbol} room @param {BuiltinWatch} builtins @param {(topic: string, warning: string) => void} warn */
-  constructor(before, room, builtins, warn) {
-    this.room = room;
+  /** @param {object} before @param {Guards} guards */
+  constructor(before, { constants, builtins }) {
+    this.constants = constants;
     this.builtins = builtins;
-    this.warn = warn;
-    /** @type {AddedObjects} */
-    this.added = new AddedObjects(this);
+    this.aliased = aliasedIn(before);
     this.#root = new DraftNode(this, { state: before });
     this.#root.ownContent();
   }
 
   /** @type {object} */
   get state() {
-    const slot = this.#root.content.state, state = this.#root.read(slot, "state");
-    if (!(slot instanceof Added) || Object.isFrozen(state)) return state;
-    if (!this.#replacement || this.#replacement.object !== state) this.#replacement = { object: state, proxy: this.#watch(state) };
-    return this.#replacement.proxy;
+    return this.#root.read(this.#root.content.state, "state");
   }
 
   set state(state) {
@@ -37,15 +49,37 @@ export class Draft {
   }
 
   /**
-   * Returns the frozen state, which is the same object if nothing has changed. It throws if JSON cannot hold the state.
-   * The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process.
+   * Returns the object that the state holds for an assigned one.
+   * @param {object} value @param {Path} path
+   * @param {object} [replaced] the added object that it replaces. `log = [...log, x]` need not look at the old items again
    */
-  finish() {
-    this.#sealer = new Sealer(this);
-    return this.#sealer.seal(this.#root.content.state);
+  add(value, path, replaced) {
+    let start = 0;
+    if (Array.isArray(value) && Array.isArray(replaced)) {
+      start = commonPrefix(value, replaced);
+      this.#added?.delete(replaced); // a loop may create thousands
+    }
+    const object = this.#track(value, path, start);
+    this.#added ??= new Set();
+    this.#added.add(object);
+    return object;
   }
 
-  /** Returns the paths of the frozen objects that the function has added. Call it only after the function has failed. */
+  /** Call it before the function gets an added object back, because no proxy covers that. @param {Path} path */
+  exposeAdded(path) {
+    this.#hider.hide();
+    this.builtins.arm(path);
+  }
+
+  /** The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process. */
+  finish() {
+    this.#sealer = new Sealer(this);
+    const state = this.#sealer.seal(this.#root.content.state);
+    if (this.aliasedNodes) this.#checkAliases(state, this.aliasedNodes);
+    setAliased(state, this.aliased);
+    return state;
+  }
+
   findFrozen() {
     try {
       if (!this.#sealer) this.finish();
@@ -53,18 +87,44 @@ export class Draft {
     return this.#sealer?.frozenPaths ?? [];
   }
 
-  /** Returns a proxy for a state that the function has assigned, so that the objects in its fields are tracked as usual. @param {object} state */
-  #watch(state) {
-    const { added } = this, pathTo = (/** @type {string | symbol} */ key) => () => `state${step(String(key))}`;
-    const proxy = new Proxy(state, {
-      get(target, key) {
-        const value = Reflect.get(target, key);
-        return typeof value === "object" && value ? added.read(value, pathTo(key)) : value;
-      },
-      set: (target, key, value) => added.isOver || Reflect.set(target, key, typeof value === "object" && value ? added.add(value, pathTo(key)) : value),
-      deleteProperty: (target, key) => added.isOver || Reflect.deleteProperty(target, key),
-    });
-    added.alias(proxy, state);
-    return proxy;
+  /** @param {boolean} hasSucceeded */
+  end(hasSucceeded) {
+    this.#hider.end();
+    if (!hasSucceeded && this.#added) this.constants.search([...this.#added]); // no trap sees `p.bag = EMPTY` on an added object
+  }
+
+  /** @param {object} value @param {Path} path @param {number} start the items before it are tracked @returns {any} */
+  #track(value, path, start) {
+    const node = nodeOf(value);
+    if (node?.draft === this) return value;
+    const object = node ? deepCopy(value, path()) : value; // a write must not reach another function's draft
+    if (!isContainer(object)) return object;
+
+    const origin = this.constants.note(object, path);
+    if (origin.draftID === this.#id) return object;
+    origin.draftID = this.#id;
+    this.#hider.add(object);
+    forEachObject(object, (part, key) => {
+      const own = this.#track(part, path, 0);
+      if (own !== part) Reflect.set(object, key, own);
+    }, start);
+    return object;
+  }
+
+  /** Throws if the function has changed an object that was in two places, and still is. @param {object} state @param {Map<object, DraftNode>} nodes */
+  #checkAliases(state, nodes) {
+    const written = new Map();
+    for (const [base, node] of nodes) {
+      const { place, secondPlace } = node, isChanged = place ? place.result !== base : node.isWritten;
+      if (!isChanged) continue;
+      if (place && secondPlace && isAliased(this.#root.base.state, base)) throw aliasError(pathOf(place), pathOf(secondPlace));
+      written.set(base, node);
+    }
+    if (!written.size) return;
+    const places = placesOf(state, written);
+    for (const [base, node] of written) {
+      const unchanged = places.get(base)?.[0];
+      if (unchanged) throw aliasError(node.path(), formatPath(unchanged));
+    }
   }
 }

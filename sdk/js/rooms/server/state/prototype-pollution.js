@@ -22,14 +22,35 @@ const HIDDEN_PROTOTYPE = {
   },
 };
 
-/** Hides `__proto__` on an object that no proxy covers. @param {object} object */
-export function hidePrototype(object) {
-  if (!hasOwn(object, "__proto__")) Reflect.defineProperty(object, "__proto__", HIDDEN_PROTOTYPE);
-}
+/** Hiding `__proto__` makes an object slow. On later objects, a write through that key is still undone, and fails the function. */
+const MAX_HIDDEN = 100;
 
-/** @param {object} object */
-export function showPrototype(object) {
-  if (!propertyIsEnumerable.call(object, "__proto__")) Reflect.deleteProperty(object, "__proto__");
+/** Hides `__proto__` on the first objects that one function adds, since no proxy covers them. */
+export class PrototypeHider {
+  /** @type {object[]} */
+  #objects = [];
+  #hidden = 0;
+  #hasEnded = false;
+
+  /** @param {object} object */
+  add(object) {
+    if (this.#objects.length < MAX_HIDDEN) this.#objects.push(object);
+  }
+
+  hide() {
+    while (!this.#hasEnded && this.#hidden < this.#objects.length) {
+      const object = this.#objects[this.#hidden++];
+      if (!hasOwn(object, "__proto__")) Reflect.defineProperty(object, "__proto__", HIDDEN_PROTOTYPE);
+    }
+  }
+
+  end() {
+    this.#hasEnded = true;
+    while (this.#hidden > 0) {
+      const object = this.#objects[--this.#hidden];
+      if (!propertyIsEnumerable.call(object, "__proto__")) Reflect.deleteProperty(object, "__proto__");
+    }
+  }
 }
 
 /** The intact content of one built-in object. */

@@ -1,9 +1,11 @@
 // Turns a draft or a loaded value into a snapshot's state: plain, deeply frozen, and unchanged by a round trip through JSON.
 
 import { MAX_DEPTH, checkJSON, isContainer, isPrimitive, step } from "../../shared/json.js";
+import { setAliased, withParts } from "./aliases.js";
+import { deepCopy } from "./copy.js";
 import { Added, DraftNode, nodeOf } from "./draft-node.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
-import { trackedOf } from "./tracked-object.js";
+/** @import { Origin } from "./constants.js" */
 /** @import { Draft } from "./draft.js" */
 
 /** The position of an object in the new state, and the object once it is sealed. @typedef {{ parent?: Place, key: string | number, depth: number, result?: object }} Place */
@@ -11,19 +13,26 @@ import { trackedOf } from "./tracked-object.js";
 const MAX_FROZEN_PATHS = 5;
 
 /** @param {Place} place @returns {string} */
-const pathOf = ({ parent, key }) => parent ? pathOf(parent) + step(key) : String(key);
+export const pathOf = ({ parent, key }) => parent ? pathOf(parent) + step(key) : String(key);
 /** @param {Place} place */
 const pathTo = (place) => () => pathOf(place);
 
 /** @param {unknown} state @returns {asserts state is object} */
-function checkRoot(state) {
+export function checkRoot(state) {
   if (typeof state !== "object" || state === null) throw new TypeError(`the state must be an object or an array, got ${state === null ? null : typeof state}`);
 }
 
 /** Freezes a state that nothing else refers to, and returns it. It throws unless the state is a JSON object or array. @param {unknown} state */
 export function seal(state) {
   checkRoot(state);
-  return checkJSON(state, "state", undefined, Object.freeze);
+  /** @type {Set<object> | undefined} */
+  let aliased;
+  checkJSON(state, "state", undefined, (part) => {
+    if (Object.isFrozen(part)) aliased = withParts(aliased, part); // this is its second place
+    else Object.freeze(part);
+  });
+  setAliased(state, aliased);
+  return state;
 }
 
 /** Copies, checks and freezes the changed parts of one draft, in one pass. A draft can be sealed only once, but stays usable. */
@@ -31,6 +40,8 @@ export class Sealer {
   /** The paths of the first few frozen objects that were added. @type {string[]} */
   frozenPaths = [];
   #draft;
+  /** @type {Origin[]} */
+  #placed = [];
 
   /** @param {Draft} draft */
   constructor(draft) {
@@ -40,7 +51,11 @@ export class Sealer {
   /** Returns the new state, which is the old one if nothing has changed. @param {unknown} slot @returns {object} */
   seal(slot) {
     checkRoot(slot);
-    return this.#sealSlot(slot, { key: "state", depth: 0 });
+    try {
+      return this.#sealSlot(slot, { key: "state", depth: 0 });
+    } finally {
+      for (const origin of this.#placed) origin.place = undefined;
+    }
   }
 
   /** @param {object} slot @param {Place} place */
@@ -52,7 +67,10 @@ export class Sealer {
   /** @param {DraftNode} node @param {Place} place @returns {object} */
   #sealNode(node, place) {
     const { base, content } = node;
-    if (node.place) return this.#sealAgain(node.place, place, false);
+    if (node.place) {
+      node.secondPlace = place;
+      return this.#sealAgain(node.place, place);
+    }
     node.place = place;
     const copy = content === base ? this.#withChildren(node, place) : this.#copy(content, place, node);
     const result = copy === base || content !== base && isShallowEqual(copy, base) ? base : Object.freeze(copy);
@@ -74,30 +92,24 @@ export class Sealer {
 
   /** @param {object} value @param {Place} place @returns {object} */
   #sealAdded(value, place) {
-    const { added } = this.#draft;
-    let tracked = added.find(value);
-    if (!tracked) {
-      const node = nodeOf(value);
-      if (node?.draft === this.#draft) return this.#sealNode(node, place);
-      tracked = trackedOf(added.add(value, pathTo(place)));
-    }
+    const node = nodeOf(value), { constants } = this.#draft;
+    if (node?.draft === this.#draft) return this.#sealNode(node, place);
+    const object = node ? deepCopy(value, pathOf(place)) : value;
+    if (!isContainer(object)) return checkJSON(object, pathOf(place));
 
-    const object = tracked?.object ?? value;
-    if (!tracked || !isContainer(object)) return checkJSON(object, pathOf(place));
-    if (tracked.place) return this.#sealAgain(tracked.place, place, Object.isFrozen(object));
+    const origin = constants.note(object, pathTo(place));
+    if (origin.place && !constants.isReadOnly(origin)) return this.#sealAgain(origin.place, place);
     if (this.frozenPaths.length < MAX_FROZEN_PATHS && Object.isFrozen(object)) this.frozenPaths.push(pathOf(place));
-    tracked.place = place;
+    origin.place = place;
+    this.#placed.push(origin);
     return place.result = Object.freeze(this.#copy(object, place));
   }
 
-  /** @param {Place} first @param {Place} place @param {boolean} isFrozen */
-  #sealAgain(first, place, isFrozen) {
+  /** @param {Place} first @param {Place} place */
+  #sealAgain(first, place) {
     if (!first.result) throw tooDeep(place);
     if (place.depth > first.depth) checkDepth(first.result, place);
-    if (!isFrozen) {
-      this.#draft.warn("alias", `${[pathOf(first), pathOf(place)].sort().join(" and ")} are the same object, but become two when the function ends; ` +
-        "store an ID to refer to it, or use copy(value) if you want two");
-    }
+    this.#draft.aliased = withParts(this.#draft.aliased, first.result);
     return first.result;
   }
 
@@ -126,7 +138,13 @@ export class Sealer {
 const tooDeep = (place) => new TypeError(`${pathOf(place)} is nested too deeply, or contains itself`);
 
 /** Throws if a sealed object has moved too deep. @param {object} object @param {Place} place */
-function checkDepth(object, place, depth = place.depth) {
-  if (depth > MAX_DEPTH) throw tooDeep(place);
-  forEachObject(object, (part) => checkDepth(part, place, depth + 1));
+function checkDepth(object, place) {
+  if (isTooDeep(object, place.depth)) throw tooDeep(place);
+}
+
+/** Reports whether a sealed object would exceed the nesting limit at a depth. @param {object} object @param {number} depth */
+export function isTooDeep(object, depth) {
+  let isDeep = depth > MAX_DEPTH;
+  forEachObject(object, (part) => isDeep ||= isTooDeep(part, depth + 1));
+  return isDeep;
 }

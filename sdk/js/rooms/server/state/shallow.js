@@ -24,19 +24,14 @@ export function isShallowEqual(a, b) {
   return keys.length === others.length && keys.every((key, i) => key === others[i]);
 }
 
-/** Gives an object its original content, including the order of its keys. @param {any} object @param {any} original */
+/** Gives an object its original content, including the order of its keys, and reports whether that differed. @param {any} object @param {any} original */
 export function reset(object, original) {
-  if (Object.isFrozen(object) || isShallowEqual(object, original)) return;
-  if (Array.isArray(object)) {
-    if (Object.isExtensible(object)) object.length = 0;
-    original.forEach((/** @type {unknown} */ item, /** @type {number} */ i) => Reflect.set(object, i, item));
-    Reflect.set(object, "length", original.length);
-    return;
-  }
-
-  const keys = Object.keys(original), present = Object.keys(object), firstChange = present.findIndex((key, i) => key !== keys[i]);
-  if (firstChange >= 0) for (const key of present.slice(firstChange)) Reflect.deleteProperty(object, key);
-  for (const key of keys) Reflect.set(object, key, original[key]);
+  Reflect.setPrototypeOf(object, Object.getPrototypeOf(original));
+  if (isShallowEqual(object, original)) return false;
+  if (Array.isArray(object)) Reflect.set(object, "length", original.length);
+  else for (const key of Object.keys(object)) Reflect.deleteProperty(object, key);
+  for (const key of Object.keys(original)) Reflect.set(object, key, original[key]);
+  return true;
 }
 
 /**

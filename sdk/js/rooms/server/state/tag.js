@@ -1,4 +1,4 @@
-/** @import { TrackedObject } from "./tracked-object.js" */
+/** @import { Origin } from "./constants.js" */
 
 /** A base class whose subclasses add their fields to an existing object. */
 export class Existing {
@@ -8,25 +8,25 @@ export class Existing {
   }
 }
 
-/** Attaches a TrackedObject to its object as a private field. No other code can see that, and it is much cheaper than a WeakMap. */
+/** Attaches an Origin to its object as a private field. No other code can see that, and it is much cheaper than a WeakMap. */
 export class Tag extends Existing {
-  /** @type {WeakMap<object, TrackedObject>} */
+  /** @type {WeakMap<object, Origin>} */
   static #ofInextensible = new WeakMap();
-  #tracked;
+  #origin;
 
-  /** @param {TrackedObject} tracked */
-  constructor(tracked) {
-    super(tracked.object);
-    this.#tracked = tracked;
+  /** @param {Origin} origin */
+  constructor(origin) {
+    super(origin.object);
+    this.#origin = origin;
   }
 
-  /** @param {TrackedObject} tracked */
-  static attach(tracked) {
-    return Object.isExtensible(tracked.object) ? new Tag(tracked) : Tag.#ofInextensible.set(tracked.object, tracked);
+  /** @param {Origin} origin */
+  static attach(origin) {
+    return Object.isExtensible(origin.object) ? new Tag(origin) : Tag.#ofInextensible.set(origin.object, origin);
   }
 
   /** @param {object} object */
   static of(object) {
-    return #tracked in object ? object.#tracked : Object.isExtensible(object) ? undefined : Tag.#ofInextensible.get(object);
+    return #origin in object ? object.#origin : Object.isExtensible(object) ? undefined : Tag.#ofInextensible.get(object);
   }
 }

@@ -2,15 +2,17 @@
 
 import { randomBytes } from "node:crypto";
 import { isRecord } from "../../shared/json.js";
+import { linkAliases, saveAliases } from "../state/aliases.js";
+import { copyMigrated, copyState } from "../state/copy.js";
 import { seal } from "../state/seal.js";
 import { IncrementalJSON } from "./incremental-json.js";
 import { ShapeChange, shapeOf, shapeOfFields } from "./shape.js";
 import { RateLimits } from "../calls/rate-limits.js";
 import { Receipts } from "../calls/receipts.js";
 import { Replies } from "../calls/replies.js";
-import { isolatedCopy } from "../host/run.js";
 /** @import { Definition } from "../../shared/types.js" */
 /** @import { Instance, Kind } from "../host/kind.js" */
+/** @import { SavedAliases } from "../state/aliases.js" */
 /** @import { SavedInputs } from "../realtime/inputs.js" */
 /** @import { SavedRateLimits } from "../calls/rate-limits.js" */
 /** @import { SavedReceipts } from "../calls/receipts.js" */
@@ -34,6 +36,7 @@ import { isolatedCopy } from "../host/run.js";
  * @property {object} [state] a missing room has none
  * @property {string[]} fields the top-level field names of the class's initial state, which releases without `shape` need
  * @property {Shape} [shape] in any format: the fields and types of the class's initial state. Releases up to 0.8.0 drop it
+ * @property {SavedAliases} [aliases] in any format: the places of the objects that the state has more than once. Releases up to 0.8.0 drop it
  * @property {readonly string[]} online
  * @property {SavedReplies} replies
  * @property {readonly SavedTask[]} [tasks] since format 2
@@ -71,7 +74,7 @@ export class RoomRecord {
    * @param {Kind} kind @param {Instance} instance @param {Buffer | undefined} content @param {Attempt} attempt
    */
   constructor(kind, { object, firstState, calls }, content, attempt) {
-    const first = attempt("constructor", () => isolatedCopy(firstState, "state")); // rooms must neither share nor freeze a constant
+    const first = attempt("constructor", () => copyState(firstState)); // rooms must neither share nor freeze a constant
     this.#version = kind.version;
     this.#json = kind.isIncremental ? new IncrementalJSON() : undefined;
     this.#fields = isRecord(first) ? Object.keys(first) : [];
@@ -87,6 +90,7 @@ export class RoomRecord {
     this.isMigrated = saved.version !== kind.version;
     /** @type {Phase} */
     this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
+    if (saved.aliases) linkAliases(saved.state, saved.aliases);
     const state = saved.state ? migrate(saved, kind, object, attempt) : first;
     /** The paths of the initial fields that the state lacks, perhaps because they were added before its shape was recorded. */
     this.doubtfulFields = saved.state ? attempt("constructor", () => this.#adapt(state, saved, first, kind, object.id)) : [];
@@ -112,6 +116,7 @@ export class RoomRecord {
     const saved = {
       typedRoom, version: this.#version, life, phase, state, fields: this.#fields, shape: this.#shape, online, replies: this.replies.save(online),
       ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(), admitted, region, inputs,
+      aliases: state && saveAliases(state),
     };
     return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);
   }
@@ -154,6 +159,6 @@ function migrate({ state, version }, kind, object, attempt) {
     if (!convert) throw new Error(`${versions}; ${ADVICE[name]}`);
     const migrated = convert.call(object, state, version);
     if (migrated === undefined) throw new TypeError(`${versions}, but ${name} has returned nothing; return the new state`);
-    return isolatedCopy(migrated, "state");
+    return copyMigrated(migrated);
   });
 }

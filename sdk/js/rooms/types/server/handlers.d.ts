@@ -9,7 +9,7 @@ export type Loaded = {
 export type TypedOptions = {
     /**
      * the milliseconds after which an async function fails, and changes nothing. A function that blocks the
-     * event loop for that long, and for at least 5 seconds, ends the process instead. There is no limit by default
+     * event loop for that long, and for at least 5 seconds, ends the process instead. It is 15,000 by default, Infinity turns it off, and it does not apply under a debugger
      */
     functionTimeout?: number;
     /**

@@ -30,6 +30,10 @@ export type Action = {
      */
     lacksCaller?: boolean;
     /**
+     * whether the change can wait for a real-time room's next checkpoint
+     */
+    isCheckpointed?: boolean;
+    /**
      * what a read-only function sees instead of the current room
      */
     snapshot?: Snapshot;
@@ -42,6 +46,9 @@ export type Settings = {
     dryRun: readonly ("join" | "tick")[];
     inspect: boolean;
     reporter: Reporter;
+    log: {
+        warn: (line: string) => void;
+    };
 };
 /** Reports whether a room is a copy that a rollout tests. @param {Room} room */
 export declare const isCopy: (room: Room) => boolean;

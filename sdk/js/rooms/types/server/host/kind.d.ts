@@ -44,6 +44,8 @@ export declare class Kind {
 export declare class Instance {
     object: Room & Definition;
     firstState: object;
+    /** The game's own public fields, for error messages. */
+    fieldNames: string[];
     /** @type {Map<unknown, Call<unknown, unknown>>} */
     calls: Map<unknown, Call<unknown, unknown>>;
     /** @type {Map<string, Input<unknown>>} */

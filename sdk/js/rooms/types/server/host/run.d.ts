@@ -3,7 +3,7 @@ import type { Session } from "@trunkline/backend";
 import type { EventMessage } from "../../shared/protocol.js";
 import type { RoomClass } from "../../shared/types.js";
 import type { ClientVersions } from "../client-version.js";
-import type { Mirror } from "../realtime/mirror.js";
+import type { Engine } from "../state/engine.js";
 import type { Phase } from "../storage/record.js";
 import type { SavedTask } from "../task.js";
 export type Snapshot = {
@@ -35,9 +35,9 @@ export type Invocation = {
      */
     isTask?: boolean;
     /**
-     * replaces the draft in a real-time room's ticks and inputs
+     * provides the writable state. A real-time room's ticks and inputs have their own
      */
-    mirror?: Mirror;
+    engine?: Engine;
     /**
      * the length of the chain of asks that led to the function
      */
@@ -57,6 +57,10 @@ export type RoomContext = {
      */
     isCopy: boolean;
     clients: ClientVersions;
+    /**
+     * lists the public fields that hold data, and are read-only
+     */
+    fieldNames: () => string[];
     nameOf: (Class: RoomClass, id: string) => string;
     nameOfMember: (member: object) => string;
     sessions: () => Session[];
@@ -71,7 +75,7 @@ export type RoomContext = {
 /** @import { EventMessage } from "../../shared/protocol.js" */
 /** @import { RoomClass } from "../../shared/types.js" */
 /** @import { ClientVersions } from "../client-version.js" */
-/** @import { Mirror } from "../realtime/mirror.js" */
+/** @import { Engine, Transaction } from "../state/engine.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
 /**
@@ -86,7 +90,7 @@ export type RoomContext = {
  * @property {Caller} [caller]
  * @property {Access} [access]
  * @property {boolean} [isTask] whether the function is one of a task's handlers
- * @property {Mirror} [mirror] replaces the draft in a real-time room's ticks and inputs
+ * @property {Engine} [engine] provides the writable state. A real-time room's ticks and inputs have their own
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
 /** @typedef {{ message: EventMessage, user?: string }} Emitted */
@@ -96,6 +100,7 @@ export type RoomContext = {
  * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {ClientVersions} clients
+ * @property {() => string[]} fieldNames lists the public fields that hold data, and are read-only
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
  * @property {() => Session[]} sessions
@@ -106,6 +111,7 @@ export type RoomContext = {
 /** A use of the room that can never work, so that a retry is pointless. */
 export declare class MisuseError extends Error {
 }
+export declare const FIELD_ADVICE = "keep data in state, which alone is saved, or in a #private field if the room can rebuild it";
 /** Completes the error of a function that exceeds its access. */
 export declare const PLACES: {
     read: string;
@@ -134,11 +140,6 @@ export declare function currentRun(): Run | undefined;
 export declare function callerOf(session: Pick<Session, "user" | "name" | "info">): Caller;
 /** @param {string} code */
 export declare function noteRefusal(code: string): void;
-/**
- * Returns a deep copy of a value, without the writes that other functions have made to a constant in it.
- * @param {unknown} value @param {string} name @returns {any}
- */
-export declare function isolatedCopy(value: unknown, name: string): any;
 /** One run of one function of a room. It collects the function's effects, such as the new state, posts and tasks, and applies none of them. */
 export declare class Run {
     #private;
@@ -170,7 +171,7 @@ export declare class Run {
     }[];
     builtins: BuiltinWatch;
     /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
-    constructor(context: RoomContext, { state, online, alarmAt, tasks, admitted }: Snapshot, { name, caller, access, depth, isTask, mirror }: Invocation);
+    constructor(context: RoomContext, { state, online, alarmAt, tasks, admitted }: Snapshot, { name, caller, access, depth, isTask, engine }: Invocation);
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
@@ -206,17 +207,13 @@ export declare class Run {
     delete(): void;
     /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
     warn(topic: string, text: string): void;
-    /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if JSON cannot hold the state. */
+    /** Returns the frozen state after the function, which is the same object if nothing has changed. It throws if the room cannot take it. */
     finishState(): object;
     /** Adds the path and the remedy to the error of a write to a frozen object. @param {unknown} error */
     explain(error: unknown): unknown;
-    /** Throws if the function wrote to a built-in object, or to one that another room was using. @param {boolean} isQuick */
-    checkWrites(isQuick: boolean): void;
-    /** @param {unknown} value @param {string} name */
-    copy(value: unknown, name: string): unknown;
-    /** Call it when the function has returned a promise. */
+    /** Call it when the function has returned a promise. Other rooms run meanwhile, and must not see its writes to constants. */
     suspend(): void;
-    /** @param {Promise<unknown>} running the function's promise. Its later writes to added objects are undone when it settles */
+    /** @param {Promise<unknown>} running the function's promise. Its later writes to constants are undone when it settles */
     timeOut(running: Promise<unknown>): void;
     /** @param {boolean} [hasSucceeded] */
     end(hasSucceeded?: boolean): void;

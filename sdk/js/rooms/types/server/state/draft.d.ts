@@ -1,24 +1,36 @@
-import { AddedObjects } from "./added-objects.js";
-import type { BuiltinWatch } from "./prototype-pollution.js";
-/** @import { BuiltinWatch } from "./prototype-pollution.js" */
-/** One function's writable state. DraftNodes cover the parts that the room already had, and AddedObjects those that the function adds. */
-export declare class Draft {
+import { DraftNode } from "./draft-node.js";
+import type { Path } from "./constants.js";
+import type { Engine, Guards, Transaction } from "./engine.js";
+/** The engine that runs each function on a Draft of its own. @type {Engine} */
+export declare const drafts: Engine;
+/**
+ * One function's writable state. DraftNodes cover the parts that the room already had. An object that the function adds keeps its identity
+ * until the function ends, so that `list.push(p); p.x = 1` works.
+ * @implements {Transaction}
+ */
+export declare class Draft implements Transaction {
     #private;
-    room: symbol;
-    builtins: BuiltinWatch;
-    warn: (topic: string, warning: string) => void;
-    /** @type {AddedObjects} */
-    added: AddedObjects;
-    /** @param {object} before @param {symbol} room @param {BuiltinWatch} builtins @param {(topic: string, warning: string) => void} warn */
-    constructor(before: object, room: symbol, builtins: BuiltinWatch, warn: (topic: string, warning: string) => void);
+    constants: import("./constants.js").ConstantGuard;
+    builtins: import("./prototype-pollution.js").BuiltinWatch;
+    aliased: Set<object> | undefined;
+    /** The nodes of objects that may be in several places. @type {Map<object, DraftNode> | undefined} */
+    aliasedNodes: Map<object, DraftNode> | undefined;
+    /** @param {object} before @param {Guards} guards */
+    constructor(before: object, { constants, builtins }: Guards);
     /** @type {object} */
     get state(): object;
     set state(state: object);
     /**
-     * Returns the frozen state, which is the same object if nothing has changed. It throws if JSON cannot hold the state.
-     * The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process.
+     * Returns the object that the state holds for an assigned one.
+     * @param {object} value @param {Path} path
+     * @param {object} [replaced] the added object that it replaces. `log = [...log, x]` need not look at the old items again
      */
+    add(value: object, path: Path, replaced?: object): any;
+    /** Call it before the function gets an added object back, because no proxy covers that. @param {Path} path */
+    exposeAdded(path: Path): void;
+    /** The draft stays usable, because a timer that has kept a part of it would otherwise throw, and end the process. */
     finish(): object;
-    /** Returns the paths of the frozen objects that the function has added. Call it only after the function has failed. */
     findFrozen(): string[];
+    /** @param {boolean} hasSucceeded */
+    end(hasSucceeded: boolean): void;
 }

@@ -1,8 +1,12 @@
 export declare const FORBIDDEN_KEY = "cannot have the key \"__proto__\"; reject that key in the schema, or add a prefix to keys that clients choose";
-/** Hides `__proto__` on an object that no proxy covers. @param {object} object */
-export declare function hidePrototype(object: object): void;
-/** @param {object} object */
-export declare function showPrototype(object: object): void;
+/** Hides `__proto__` on the first objects that one function adds, since no proxy covers them. */
+export declare class PrototypeHider {
+    #private;
+    /** @param {object} object */
+    add(object: object): void;
+    hide(): void;
+    end(): void;
+}
 /** Reports whether JSON may contain a key that leads from a primitive to a built-in object. @param {string} json */
 export declare const mayNameBuiltin: (json: string) => boolean;
 /** Accepts the built-in objects as the program has set them up. */

@@ -2,6 +2,7 @@ import { RateLimits } from "../calls/rate-limits.js";
 import { Receipts } from "../calls/receipts.js";
 import { Replies } from "../calls/replies.js";
 import type { Instance, Kind } from "../host/kind.js";
+import type { SavedAliases } from "../state/aliases.js";
 import type { SavedInputs } from "../realtime/inputs.js";
 import type { SavedRateLimits } from "../calls/rate-limits.js";
 import type { SavedReceipts } from "../calls/receipts.js";
@@ -35,6 +36,10 @@ export type Saved = {
      * in any format: the fields and types of the class's initial state. Releases up to 0.8.0 drop it
      */
     shape?: Shape;
+    /**
+     * in any format: the places of the objects that the state has more than once. Releases up to 0.8.0 drop it
+     */
+    aliases?: SavedAliases;
     online: readonly string[];
     replies: SavedReplies;
     /**

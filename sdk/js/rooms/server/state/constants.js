@@ -1,0 +1,147 @@
+// A function fails if it adds a shared object to its state, and that object has changed. An object is shared if it is a constant, which
+// means that it existed when the backend started, or if another room has added it first. A changed constant is also reset.
+
+import { types } from "node:util";
+import { isContainer } from "../../shared/json.js";
+import { liveObjects } from "./live-objects.js";
+import { forEachObject, isShallowEqual, reset, shallowCopy } from "./shallow.js";
+import { Tag } from "./tag.js";
+/** @import { Place } from "./seal.js" */
+
+/** Only errors need a path, so it is computed on demand. @typedef {() => string} Path */
+
+const REMEDY = "use copy(value) before you change it or add it to the state";
+
+/** One level of each constant, as it was at startup. @type {WeakMap<object, object>} */
+const contents = new WeakMap();
+/** @type {boolean | undefined} */
+let hasRecord;
+
+/** @param {object} object */
+export const isConstant = (object) => contents.has(object);
+
+/** Makes the plain objects that exist now constants, and reports whether the runtime could list them. It walks the whole heap. */
+export function recordConstants() {
+  const objects = liveObjects();
+  for (const object of objects ?? []) {
+    if (!contents.has(object) && isMutableData(object)) contents.set(object, shallowCopy(object));
+  }
+  return Boolean(objects);
+}
+
+/** A second record would mistake the objects of running rooms for constants. @param {{ warn: (line: string) => void }} log */
+export function recordConstantsOnce(log) {
+  if (hasRecord !== undefined) return;
+  hasRecord = recordConstants();
+  if (hasRecord) return;
+  log.warn("trunkline: this runtime cannot list the program's constants, so a changed one can carry a room's data into another room; " +
+    "run the backend on Node.js, or freeze your constants deeply");
+}
+
+/** It runs no getter and no trap. @param {object} object */
+function isMutableData(object) {
+  if (types.isProxy(object) || Object.isFrozen(object)) return false;
+  const prototype = Object.getPrototypeOf(object);
+  if (prototype === Array.prototype) return Array.isArray(object);
+  if (prototype !== Object.prototype) return false;
+  return Object.values(Object.getOwnPropertyDescriptors(object)).every(({ get, value }) => !get && typeof value !== "function");
+}
+
+/** One level of an object, as it was when it was first seen. */
+export class Origin {
+  /** How often the constant has been reset. */
+  resets = 0;
+  /** The last Draft that has tracked the object's parts. */
+  draftID = 0;
+  /** Where the running Sealer has met the object. @type {Place | undefined} */
+  place;
+
+  /** @param {object} object @param {symbol} room */
+  constructor(object, room) {
+    const recorded = contents.get(object);
+    this.object = object;
+    /** The first room to add it. A constant has none. */
+    this.room = recorded ? undefined : room;
+    this.content = recorded ?? shallowCopy(object);
+    Tag.attach(this);
+  }
+}
+
+/** Watches the shared objects that one function adds to its state. */
+export class ConstantGuard {
+  #room;
+  #warn;
+  /** @type {Map<Origin, { path: Path, resets: number }> | undefined} */
+  #shared;
+  #hasThrown = false;
+  #hasEnded = false;
+  #isUndoQueued = false;
+
+  /** @param {symbol} room @param {(text: string) => void} warn */
+  constructor(room, warn) {
+    this.#room = room;
+    this.#warn = warn;
+  }
+
+  /** Takes note of one level of an added object. @param {object} object @param {Path} path */
+  note(object, path) {
+    const origin = Tag.of(object) ?? new Origin(object, this.#room);
+    if (origin.room === this.#room || this.#shared?.has(origin)) return origin;
+    this.#shared ??= new Map();
+    this.#shared.set(origin, { path, resets: origin.resets });
+    if (this.#hasEnded) this.#undoSoon();
+    return origin;
+  }
+
+  /** Takes note of the constants anywhere in a value that no engine will seal. @param {object} root */
+  search(root) {
+    const objects = new Set([root]);
+    for (const object of objects) {
+      if (types.isProxy(object) || !isContainer(object)) continue;
+      if (isConstant(object)) this.note(object, () => "the state");
+      forEachObject(object, (part) => objects.add(part));
+    }
+  }
+
+  /** Reports whether an object must not change, so that each place in a state can get a copy of its own. @param {Origin} origin */
+  isReadOnly({ object, room }) {
+    return room !== this.#room || Object.isFrozen(object);
+  }
+
+  /** Throws if a shared object has changed. While the function awaited, another one may have reset it, and so erased the evidence. */
+  check() {
+    for (const [origin, { path, resets }] of this.#shared ?? []) {
+      if (origin.resets === resets && isShallowEqual(origin.object, origin.content)) continue;
+      this.#hasThrown = true;
+      const problem = origin.room ? "an object that another room has added too, and that was changed" : "a constant that was changed, and is now reset";
+      throw new TypeError(`${path()} is or contains ${problem}. It could carry one room's data into another; ${REMEDY}`);
+    }
+  }
+
+  /** @param {boolean} hasSucceeded */
+  end(hasSucceeded) {
+    this.#hasEnded = true;
+    if (!hasSucceeded) this.undo();
+  }
+
+  /** Resets the constants that have changed. */
+  undo() {
+    for (const [origin, { path }] of this.#shared ?? []) {
+      if (origin.room) continue;
+      forEachObject(origin.content, (part) => isConstant(part) && this.note(part, path)); // the function may have removed it, and changed it
+      if (!reset(origin.object, origin.content)) continue;
+      origin.resets++;
+      if (!this.#hasThrown) this.#warn(`${path()} is or contains a constant that was changed, and is now reset; ${REMEDY}`);
+    }
+  }
+
+  /** Code that has outlived its function is about to write to what it adds. */
+  #undoSoon() {
+    if (this.#isUndoQueued) return;
+    this.#isUndoQueued = true;
+    queueMicrotask(() => {
+      this.undo();
+      this.#isUndoQueued = false;
+    });
+  }
+}
