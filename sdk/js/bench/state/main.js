@@ -13,17 +13,22 @@ import { ROWS } from "./rows.js";
 /** @import { Source } from "./releases.js" */
 /** @import { Row } from "./rows.js" */
 
-const USAGE = `Usage: main.js [--rounds 5] [ROW...]\nRows: ${ROWS.map(({ name }) => name).join(", ")}`;
+const USAGE = `Usage: main.js [--rounds 5] [--against COMMIT] [ROW...]\nRows: ${ROWS.map(({ name }) => name).join(", ")}`;
 
 function readOptions() {
-  const { values, positionals } = parseArgs({ allowPositionals: true, options: { rounds: { type: "string", default: "5" } } });
+  const { values, positionals } = parseArgs({
+    allowPositionals: true, options: { rounds: { type: "string", default: "5" }, against: { type: "string" } },
+  });
   if (!/^[1-9]\d*$/.test(values.rounds)) throw new Error(`invalid --rounds "${values.rounds}": use a positive integer`);
   const rows = positionals.map((wanted) => {
     const row = ROWS.find(({ name }) => name === wanted);
     if (!row) throw new Error(`unknown row "${wanted}"`);
     return row;
   });
-  return { rows: rows.length ? rows : ROWS, rounds: Number(values.rounds) };
+  const { against } = values, available = ROWS.filter(({ isRealtime }) => against || !isRealtime);
+  if (rows.some((row) => !available.includes(row))) throw new Error("a real-time row needs --against, with 0.8.0's commit or a later one");
+  const releases = against ? [RELEASES[0], { name: against, commit: against }] : RELEASES;
+  return { rows: rows.length ? rows : available, rounds: Number(values.rounds), releases };
 }
 
 /** @param {ChildProcess} worker @returns {Promise<number>} */
@@ -66,8 +71,8 @@ try {
 
 const directory = mkdtempSync(join(tmpdir(), "trunkline-bench-"));
 try {
-  const sources = await Promise.all(RELEASES.map(({ commit }, i) => prepare(commit, join(directory, String(i)))));
-  const names = RELEASES.map(({ name }) => name), lines = [];
+  const sources = await Promise.all(options.releases.map(({ commit }, i) => prepare(commit, join(directory, String(i)))));
+  const names = options.releases.map(({ name }) => name), lines = [];
   for (const row of options.rows) {
     console.error(`measuring ${row.name}`);
     const samples = await measure(row, sources, options.rounds), [own, ...others] = samples.map(median);

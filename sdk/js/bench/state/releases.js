@@ -1,7 +1,7 @@
 // Provides the source of each release that the benchmark compares.
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
@@ -10,7 +10,7 @@ import { build } from "esbuild";
 
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const STARTER = "cmd/trunkline/starter/templates/four-in-a-row/server";
-/** The working tree's starter has no lobby, so it runs the one from this commit. */
+/** Later starters have no lobby, so they run the one from this commit. */
 const LOBBY_COMMIT = "f79c9cb4";
 
 export const RELEASES = [{ name: "this tree", commit: "" }, { name: "0.7.0", commit: "414f93e5" }, { name: "0.6.0", commit: "2b01da55" }];
@@ -22,6 +22,7 @@ export const urlOf = (root, file) => pathToFileURL(join(root, "sdk/js", file)).h
 export async function prepare(commit, directory) {
   mkdirSync(directory);
   extract(commit || LOBBY_COMMIT, directory);
+  if (!existsSync(join(directory, STARTER, "lobby.ts"))) unpack(LOBBY_COMMIT, directory, [STARTER]);
   const root = commit ? directory : ROOT, lobby = join(directory, "starter.mjs");
   await build({
     entryPoints: [join(directory, STARTER, "rooms.ts")], outfile: lobby, bundle: true, platform: "node", format: "esm", target: "node20",
@@ -34,16 +35,21 @@ export async function prepare(commit, directory) {
   return { root, lobby };
 }
 
-/** @param {string} commit @param {string} root */
-function extract(commit, root) {
-  const archive = join(root, "source.tar"), modules = join(root, "node_modules");
+/** @param {string} commit @param {string} root @param {string[]} paths */
+function unpack(commit, root, paths) {
+  const archive = join(root, "source.tar");
   try {
-    execFileSync("git", ["-C", ROOT, "archive", "-o", archive, commit, "sdk/js/backend", "sdk/js/rooms", STARTER]);
+    execFileSync("git", ["-C", ROOT, "archive", "-o", archive, commit, ...paths]);
   } catch (cause) {
     throw new Error(`find commit ${commit}: the benchmark needs a full git clone`, { cause });
   }
   execFileSync("tar", ["-xf", archive, "-C", root]);
+}
 
+/** @param {string} commit @param {string} root */
+function extract(commit, root) {
+  unpack(commit, root, ["sdk/js/backend", "sdk/js/rooms", STARTER]);
+  const modules = join(root, "node_modules");
   mkdirSync(join(modules, "@trunkline"), { recursive: true });
   symlinkSync(join(root, "sdk/js/backend"), join(modules, "@trunkline/backend"));
   symlinkSync(join(ROOT, "sdk/js/node_modules/immer"), join(modules, "immer"));

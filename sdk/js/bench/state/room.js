@@ -41,6 +41,8 @@ export class FakeRoom {
   /** @type {number | null} */
   alarm = null;
   signal = new AbortController().signal;
+  /** @type {() => Promise<unknown>} */
+  tick = () => Promise.reject(new Error("the room has no tick"));
   /** @type {((isStored: boolean) => void)[]} */
   #waiting = [];
   #handlers;
@@ -103,6 +105,9 @@ export class FakeRoom {
 
   /** @param {number | null} time */
   setAlarm(time) { this.alarm = time; }
+
+  /** @param {number} _interval @param {() => Promise<unknown>} action */
+  every(_interval, action) { this.tick = action; }
 
   post() {}
   checkPosts() {}

@@ -6,7 +6,7 @@ import * as workloads from "./workloads.js";
 /** @import { Workload } from "./workloads.js" */
 
 /** Takes one sample. @typedef {() => Promise<number>} Sampler */
-/** @typedef {{ name: string, title: string, unit: string, prepare: (sdk: SDK) => Promise<Sampler> }} Row */
+/** @typedef {{ name: string, title: string, unit: string, isRealtime?: boolean, prepare: (sdk: SDK) => Promise<Sampler> }} Row */
 
 /** The minimum CPU time of a sample. */
 const SAMPLE_MS = 200;
@@ -56,6 +56,15 @@ const callAndCommit = (workload) => async (sdk) => {
   const { room, change } = await start(sdk, workload);
   return timed(() => change().then(() => room.commit()));
 };
+
+/** @type {Row["prepare"]} */
+async function tick(sdk) {
+  const room = sdk.openRealtime(workloads.shooter);
+  await room.join("ann");
+  await room.tick();
+  if (!String(await room.commit()).includes('{"id":20,"x":1,')) throw new Error("the tick did not run");
+  return timed(() => room.tick().then(() => room.skipCommit()));
+}
 
 /** Fills the release's lobby, in which one player after another then goes offline or comes back. @type {Row["prepare"]} */
 async function lobby(sdk) {
@@ -123,6 +132,7 @@ export const ROWS = [
   { name: "filter", title: "`filter` on 10,000 items", unit: "ms", prepare: callAndCommit(workloads.filter) },
   { name: "map", title: "`map` on 10,000 items", unit: "ms", prepare: callAndCommit(workloads.map) },
   { name: "scan", title: "a scan of 10,000 items", unit: "ms", prepare: callAndCommit(workloads.scan) },
+  { name: "tick", title: "a tick that moves 500 entities and adds 20", unit: "ms", isRealtime: true, prepare: tick },
   { name: "lobby", title: `a change in the starter's lobby with ${PLAYERS} players`, unit: "ms", prepare: lobby },
   { name: "load", title: "load a 10 MB room and commit one call", unit: "ms", prepare: load },
   { name: "memory", title: "memory of that room", unit: "MB", prepare: memory },

@@ -13,7 +13,7 @@ import { FakeRoom } from "./room.js";
 /** @param {Source} source */
 export async function importSDK({ root, lobby }) {
   /** @type {typeof import("../../rooms/server/rooms.js")} */
-  const { Room, call, handlersOf } = await import(urlOf(root, "rooms/server/rooms.js"));
+  const { RealtimeRoom, Room, call, handlersOf } = await import(urlOf(root, "rooms/server/rooms.js"));
   const newEncoder = await importEncoder(root);
 
   /** @param {any} rooms @param {string} kind @param {Buffer} [saved] */
@@ -30,6 +30,16 @@ export async function importSDK({ root, lobby }) {
         change = call(() => workload.change(this.state, changes++));
       }
       return load({ game: Game }, "game", saved);
+    },
+
+    /** Loads a real-time room whose tick runs the workload. @param {Workload} workload */
+    openRealtime(workload) {
+      let changes = 0;
+      class Game extends RealtimeRoom {
+        state = workload.state();
+        tick() { workload.change(this.state, changes++); }
+      }
+      return load({ game: Game }, "game");
     },
 
     openLobby: async () => load((await import(pathToFileURL(lobby).href)).rooms, "lobby"),

@@ -105,6 +105,16 @@ export const large = workload({
   },
 });
 
+export const shooter = workload({
+  state: () => ({ ships: listOf(100, (id) => ({ id, x: 0, y: id })), bullets: listOf(400, (id) => ({ id, x: 0, y: 0 })) }),
+  change({ ships, bullets }, i) {
+    for (const ship of ships) ship.x = i;
+    for (const bullet of bullets) bullet.x++;
+    bullets.splice(0, 20);
+    for (const { y } of ships.slice(0, 20)) bullets.push({ id: i, x: 0, y });
+  },
+});
+
 /** Returns a small room whose objects have shapes of their own. @param {number} shape */
 export const shaped = (shape) => workload({
   state: () => ({ list: [{ [`a${shape}`]: 1, b: 2 }], [`c${shape}`]: 0 }),
