@@ -28,14 +28,8 @@ export type Game = {
   winningCells?: number[];
 };
 
-/** All rooms share a constant. Once it is frozen, a write to it throws instead of reaching another room. */
-function deepFreeze<T extends object>(constant: T) {
-  for (const part of Object.values(constant)) if (part && typeof part === "object") deepFreeze(part);
-  return Object.freeze(constant);
-}
-
 /** The steps `[dx, dy]` from one cell to the next along a row, a column and the two diagonals. */
-const DIRECTIONS = deepFreeze([[1, 0], [0, 1], [1, 1], [1, -1]]);
+const DIRECTIONS = [[1, 0], [0, 1], [1, 1], [1, -1]];
 
 export const newGame = (): Game => ({ players: [], columns: Array.from({ length: COLUMNS }, () => []), moves: 0 });
 
