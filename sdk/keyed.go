@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -17,6 +18,9 @@ import (
 
 // This file stores the response to a request with an Idempotency-Key, and replays it for a duplicate. docs/internals/design/store.md
 // defines the hashes and limits, which the JavaScript SDK shares.
+
+var tooManyKeys = fmt.Sprintf("the room has %d idempotency keys of servers from the last week, and takes no new one until the oldest expires; "+
+	"spread keyed requests over more rooms, or omit the key where a repeat does no harm", commit.MaxServerKeys)
 
 func (q *request) hasKey() bool {
 	return q.room.stored != nil && !q.readOnly && len(q.head.Headers.Get("Idempotency-Key")) > 0
@@ -44,9 +48,13 @@ func (q *request) keyEntry() (entry store.Request, keyed bool) {
 		}
 	}
 
-	caller := hashFields([]byte(kind), []byte(q.user), authorization, cookie, addr)
+	caller := commit.ServerCaller
+	if !q.has(wire.RequestServer) {
+		hash := hashFields([]byte(kind), []byte(q.user), authorization, cookie, addr)
+		caller = [8]byte(hash[:])
+	}
 	return store.Request{
-		Caller:      [8]byte(caller[:]),
+		Caller:      caller,
 		Time:        uint32(time.Now().Unix()),
 		Key:         hashFields([]byte(kind), []byte(q.user), q.head.Headers.Get("Idempotency-Key")),
 		Fingerprint: hashFields(q.head.Method, q.head.Target, q.body, authorization, cookie),

@@ -194,6 +194,11 @@ func (q *request) handleOnce() bool {
 			w.replay(earlier, entry.Fingerprint)
 			return true
 		}
+		if q.has(wire.RequestServer) && !r.stored.HasSpaceForServerKey() {
+			r.b.warnings.Warn("rejecting a request", r.logArgs("cause", tooManyKeys)...)
+			w.fail(http.StatusInsufficientStorage, tooManyKeys)
+			return true
+		}
 	}
 
 	q.mayDetach.Store(true)

@@ -2,6 +2,7 @@ package scripts
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -204,6 +205,14 @@ func (s *scenario) seed(words []string) {
 		state.Outbox.LastCounter++
 		post := wire.BatchedPost{Number: wire.PostNumber{Epoch: s.epoch, Counter: state.Outbox.LastCounter}, Time: at, Data: []byte(words[2])}
 		state.Outbox.Posts = append(state.Outbox.Posts, store.Post{BatchedPost: post, Target: words[1]})
+	case "keys":
+		count, _ := strconv.Atoi(words[1])
+		servers := sha256.Sum256([]byte("\x00\x00\x00\x06server\x00\x00\x00\x06server" + strings.Repeat("\x00", 3*4)))
+		for i := range count {
+			request := store.Request{Status: http.StatusOK, Caller: [8]byte(servers[:]), Time: uint32(at / 1000)}
+			copy(request.Key[:], strconv.Itoa(i))
+			state.Requests = append(state.Requests, request)
+		}
 	case "senders":
 		count, _ := strconv.Atoi(words[1])
 		for range count {

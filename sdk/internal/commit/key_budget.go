@@ -21,7 +21,47 @@ const (
 	// dropsPerKey is how many idempotency keys a room may drop for each new one. It exceeds one, so that a list beyond its limit shrinks
 	// again.
 	dropsPerKey = 2
+
+	// A key of the app's servers stays for serverKeyAge, because payment providers retry for days. With MaxServerKeys younger ones, a room
+	// takes no further key from a server.
+	serverKeyAge  = 7 * 24 * time.Hour
+	MaxServerKeys = 16384
 )
+
+// ServerCaller is the store.Request.Caller that the app's servers share: the hash of the kind and the user "server", without credentials.
+var ServerCaller = [8]byte{0x13, 0xa1, 0x04, 0xf2, 0xad, 0x5d, 0xfc, 0xc1}
+
+func isServerKey(entry *store.Request) bool { return entry.Caller == ServerCaller }
+
+// mustStay reports whether an entry is a server's key that is younger than serverKeyAge.
+func mustStay(entry *store.Request) bool {
+	return isServerKey(entry) && time.Since(time.Unix(int64(entry.Time), 0)) < serverKeyAge
+}
+
+// dropOldServerKeys removes the oldest keys of servers beyond maxKeys, in place, except for those that must stay.
+func dropOldServerKeys(list []store.Request) []store.Request {
+	excess := -maxKeys
+	for i := range list {
+		if isServerKey(&list[i]) {
+			excess++
+		}
+	}
+	return slices.DeleteFunc(list, func(entry store.Request) bool {
+		if excess <= 0 || !isServerKey(&entry) || mustStay(&entry) {
+			return false
+		}
+		excess--
+		return true
+	})
+}
+
+// userKeyCost leaves the keys of servers out of the users' budget, so that neither can push out the other's.
+func userKeyCost(entry *store.Request) int {
+	if isServerKey(entry) {
+		return 0
+	}
+	return 1
+}
 
 // keyBudget limits either the number of idempotency keys or the bytes of responses in a room's list. It tracks the total and each caller's
 // share, to choose the entry to drop.
@@ -43,9 +83,9 @@ func isRecent(entry *store.Request) bool {
 
 // addKeys returns a new list of the listed and the added keyed requests, in which entries without a time get the current one. It drops
 // entries beyond the budget for keys, at most dropsPerKey for each added one, and clears responses beyond the budget for their bytes. In
-// both cases, a caller with too large a share loses first, and otherwise the oldest entry does.
+// both cases, a caller with too large a share loses first, and otherwise the oldest entry does. Servers' keys have their own limit.
 func addKeys(listed, added []store.Request) []store.Request {
-	keys := keyBudget{limit: maxKeys, floor: 16, ceiling: 4 * maxKeys, cost: func(*store.Request) int { return 1 }}
+	keys := keyBudget{limit: maxKeys, floor: 16, ceiling: 4 * maxKeys, cost: userKeyCost}
 	responses := keyBudget{
 		limit: maxKeptResponses, floor: MaxKeptResponse,
 		cost: func(entry *store.Request) int { return len(entry.Response) },
@@ -57,6 +97,7 @@ func addKeys(listed, added []store.Request) []store.Request {
 		list[i].Time = cmp.Or(list[i].Time, now)
 	}
 
+	list = dropOldServerKeys(list)
 	keys.count(list)
 	for range dropsPerKey * len(added) {
 		i := keys.takeLoser(list)

@@ -23,6 +23,22 @@ func (k *keyedRequests) find(key [16]byte) *store.Request {
 	return nil
 }
 
+func (k *keyedRequests) hasSpaceForServer() bool {
+	if len(k.added)+len(k.listed) < MaxServerKeys {
+		return true
+	}
+
+	young := 0
+	for _, list := range [][]store.Request{k.added, k.listed} {
+		for i := range list {
+			if mustStay(&list[i]) {
+				young++
+			}
+		}
+	}
+	return young < MaxServerKeys
+}
+
 // list moves the n oldest requests of k.added to k.listed, the list that commits write to the store. If that exceeds the budgets, addKeys
 // drops keys and responses, first those of a caller with too large a share, and otherwise the oldest.
 func (k *keyedRequests) list(n int) {

@@ -235,6 +235,9 @@ func (st *storedRoom) amend() *store.State {
 // FindKey returns the entry of the request with the given idempotency key, whether it is committed or not, or nil if there is none.
 func (st *storedRoom) FindKey(key [16]byte) *store.Request { return st.keyed.find(key) }
 
+// HasSpaceForServerKey reports whether the room can remember another idempotency key of the app's servers.
+func (st *storedRoom) HasSpaceForServerKey() bool { return st.keyed.hasSpaceForServer() }
+
 // AddKey adds a request with an Idempotency-Key to the next commit. It also requires a checkpoint before the next handler, so that a
 // failure of that handler cannot undo the key.
 func (st *storedRoom) AddKey(entry store.Request) {

@@ -70,6 +70,8 @@ export class Router {
     this.rejectedCommits = new LimitedWarning(LOG_INTERVAL_MS);
     /** Many rooms may post to a target that fails. */
     this.postWarnings = new LimitedWarning(LOG_INTERVAL_MS, MAX_POST_WARNINGS);
+    /** A room without space for another idempotency key rejects every retry. */
+    this.keyWarnings = new LimitedWarning(LOG_INTERVAL_MS);
   }
 
   get sessionCount() {

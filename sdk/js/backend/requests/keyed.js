@@ -20,6 +20,17 @@ const TABLE_HASHES = Buffer.concat([Buffer.from("table of callers")], STATUS);
 const CALLER_SIZE = 8, ROW_SIZE = CALLER_SIZE + 4, UNKNOWN_CALLER = "\0".repeat(CALLER_SIZE);
 /** How many keys may be evicted for each new one. It is more than one, so that a list that has outgrown its limit shrinks again. */
 const DROPS_PER_KEY = 2;
+/**
+ * A key of the app's servers stays for SERVER_KEY_AGE_MS, because payment providers retry for days. With MAX_SERVER_KEYS younger ones, a
+ * room takes no further key from a server.
+ */
+const SERVER_KEY_AGE_MS = 7 * 86_400_000;
+const MAX_SERVER_KEYS = 16_384;
+export const TOO_MANY_KEYS = `the room has ${MAX_SERVER_KEYS} idempotency keys of servers from the last week, and takes no new one until the ` +
+  "oldest expires; spread keyed requests over more rooms, or omit the key where a repeat does no harm";
+/** The hash that the app's servers share as their caller, whichever user their tokens name. */
+const SERVER_HASH = hash("server", "server", "", "", "");
+const SERVER_CALLER = SERVER_HASH.toString("latin1", 0, CALLER_SIZE);
 const REPLAYED = encodeHeaders([["idempotent-replayed", "true"]]);
 
 /** @param {(Buffer | string)[]} parts strings are Latin-1 */
@@ -46,7 +57,8 @@ export function identify(head, { user, info }, body) {
   const credentials = ["authorization", "cookie"].map((name) => head.anonymous ? head.values(name).join("\n") : "");
   const address = head.anonymous && !credentials.some(Boolean) ? info.address : "";
   const key = hash(...sender, head.values("idempotency-key")[0]), fingerprint = hash(head.method, head.target, body, ...credentials);
-  return Buffer.concat([key, fingerprint, hash(...sender, ...credentials, address)], STATUS + CALLER_SIZE);
+  const caller = head.server ? SERVER_HASH : hash(...sender, ...credentials, address);
+  return Buffer.concat([key, fingerprint, caller], STATUS + CALLER_SIZE);
 }
 
 /** @param {Buffer} bytes an encoded entry, or the result of `identify` */
@@ -104,6 +116,8 @@ function encodeEntries(entries) {
 export class KeyedRequests {
   /** The entries by key, oldest first. @type {Map<string, Entry>} */
   #entries = new Map();
+  /** The entries of servers, oldest first. They stay out of `#keys`, so that users and servers cannot push out each other's. @type {Set<Entry>} */
+  #serverKeys = new Set();
   #keys = new KeyBudget({ limit: MAX_REQUESTS, floor: 16, ceiling: 4 * MAX_REQUESTS });
   #responses = new KeyBudget({ limit: MAX_RESPONSES, floor: MAX_RESPONSE, ceiling: 0 });
 
@@ -144,12 +158,24 @@ export class KeyedRequests {
     return new Reply(entry.readUInt16BE(STATUS), Buffer.concat([entry.subarray(RESPONSE + 2, bodyAt), REPLAYED]), entry.subarray(bodyAt));
   }
 
+  /** Reports whether the room can remember another key of the app's servers. */
+  get hasSpaceForServer() {
+    return this.#serverKeys.size < MAX_SERVER_KEYS || Boolean(this.#oldServerKey);
+  }
+
+  /** The oldest key of a server, if it has stayed for long enough. */
+  get #oldServerKey() {
+    const [oldest] = this.#serverKeys;
+    return Date.now() - oldest.time * 1000 >= SERVER_KEY_AGE_MS ? oldest : undefined;
+  }
+
   /** @param {Buffer} identity the result of `identify` @param {Reply} reply */
   add(identity, { status, headers, body, whole }) {
     const kept = whole && 2 + headers.length + body.length <= MAX_RESPONSE;
     const response = kept ? [Buffer.of(headers.length >> 8, headers.length), headers, body] : [];
     this.#insert({ bytes: encodeEntry(identity, status, ...response), caller: identity.toString("latin1", STATUS), time: unixTime() });
 
+    while (this.#serverKeys.size > MAX_REQUESTS && this.#oldServerKey) this.#remove(this.#oldServerKey);
     for (let drops = 0; drops < DROPS_PER_KEY; drops++) {
       const loser = this.#keys.loser();
       if (loser) this.#remove(loser);
@@ -163,13 +189,15 @@ export class KeyedRequests {
   /** @param {Entry} entry */
   #insert(entry) {
     this.#entries.set(keyOf(entry.bytes), entry);
-    this.#keys.add(entry, 1);
+    if (entry.caller === SERVER_CALLER) this.#serverKeys.add(entry);
+    else this.#keys.add(entry, 1);
     if (entry.bytes.length > RESPONSE) this.#responses.add(entry, entry.bytes.length - RESPONSE);
   }
 
   /** @param {Entry} entry */
   #remove(entry) {
     this.#entries.delete(keyOf(entry.bytes));
+    this.#serverKeys.delete(entry);
     this.#keys.remove(entry);
     this.#responses.remove(entry);
   }

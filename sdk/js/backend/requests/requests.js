@@ -3,7 +3,7 @@ import { Bypass } from "./bypass.js";
 import { Exchange, UNDELIVERED, UNHANDLED } from "./exchange.js";
 import { isParseError } from "./heads.js";
 import { isInquiry } from "../posts/inquiries.js";
-import { hasKey, identify } from "./keyed.js";
+import { TOO_MANY_KEYS, hasKey, identify } from "./keyed.js";
 import { waitAtMost } from "../network/nodes.js";
 import { PostReceiver } from "../posts/receiver.js";
 import { Reply } from "./reply.js";
@@ -322,6 +322,11 @@ export class RoomRequests {
   async #respond(exchange, caller) {
     const { stored, expiry } = this.#room, { head } = exchange, body = exchange.takeBody();
     const identity = stored && identify(head, caller, body), replayed = identity && stored.keyed.replay(identity);
+    if (identity && !replayed && head.server && !stored.keyed.hasSpaceForServer) {
+      const { keyWarnings, log } = this.#router;
+      keyWarnings.write(() => log.warn(`trunkline: rejecting a request to room ${this.#room.label}: ${TOO_MANY_KEYS}`));
+      return Reply.text(507, TOO_MANY_KEYS);
+    }
     if (!replayed) stored?.changed();
 
     let reply = replayed;

@@ -40,6 +40,8 @@ export declare class Router {
     rejectedCommits: LimitedWarning;
     /** Many rooms may post to a target that fails. */
     postWarnings: LimitedWarning;
+    /** A room without space for another idempotency key rejects every retry. */
+    keyWarnings: LimitedWarning;
     /** @type {Map<bigint, RoomState>} */
     rooms: Map<bigint, RoomState>;
     /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */

@@ -1,6 +1,7 @@
 import { Reply } from "./reply.js";
 import type { RequestHead } from "./heads.js";
 import type { Caller } from "./requests.js";
+export declare const TOO_MANY_KEYS: string;
 /** @param {(Buffer | string)[]} parts strings are Latin-1 */
 export declare function hash(...parts: (Buffer | string)[]): Buffer;
 /** @param {RequestHead} head */
@@ -29,6 +30,8 @@ export declare class KeyedRequests {
      * @param {Buffer} identity the result of `identify`
      */
     replay(identity: Buffer): Reply | undefined;
+    /** Reports whether the room can remember another key of the app's servers. */
+    get hasSpaceForServer(): boolean;
     /** @param {Buffer} identity the result of `identify` @param {Reply} reply */
     add(identity: Buffer, { status, headers, body, whole }: Reply): void;
 }
