@@ -10,6 +10,8 @@ import (
 type RoomRetries struct {
 	Posts []StuckPosts `json:"posts"`           // at most 20 targets
 	Alarm *FailedAlarm `json:"alarm,omitempty"` // nil unless the handler of the room's alarm has failed
+	// DeadLetters is nil unless the room has some.
+	DeadLetters *DeadLetters `json:"deadLetters,omitempty"`
 	// Error is why the room has not answered. The other fields are then empty.
 	Error string `json:"error,omitempty"`
 }

@@ -1,17 +1,20 @@
 package sdk
 
 import (
+	"encoding/base64"
 	"errors"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/internal/commit"
+	"github.com/trunkline-edge/trunkline/sdk/internal/posts"
+	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file has the part of a postSender that tells its room of the posts that are given up.
 
 // reportFailure takes a checkpoint, waits for the lease, and then removes one failed post and passes it to Handlers.PostFailed. Without
-// that handler, it logs the post. It reports only one, so that ticks can run between several failures. The handler's changes and the post's
+// that handler, it keeps a dead letter. It reports only one, so that ticks can run between several failures. The handler's changes and the post's
 // removal go into the same checkpoint. If the handler fails, the room drops its uncommitted changes and is released.
 func (s *postSender) reportFailure() {
 	q := s.findFailure()
@@ -35,9 +38,9 @@ func (s *postSender) reportFailure() {
 	}
 }
 
-// dropUnreported logs and removes a queue's failed post and hurries the commit of that, for a room without Handlers.PostFailed.
+// dropUnreported sets a queue's failed post aside and hurries the commit of that, for a room without Handlers.PostFailed.
 func (s *postSender) dropUnreported(q *postQueue) {
-	s.logFailure(q, "giving up a post; set Handlers.PostFailed to react to that")
+	s.setAside(q)
 	s.commitRemoval(q)
 }
 
@@ -71,7 +74,7 @@ func (s *postSender) callHandler(q *postQueue) {
 	}
 
 	// The handler has failed, so drop the room's uncommitted changes and release it. The reloaded room learns of the post's failure again,
-	// unless the post is dropped below because the handler has failed for retryTime or an operator has given the post up.
+	// unless the post is set aside below because the handler has failed for retryTime or an operator has given the post up.
 	s.stored.Abandon()
 	if s.excuse.granted {
 		s.room.releaseAfterPanic(wire.HandlerPostFailed)
@@ -80,8 +83,10 @@ func (s *postSender) callHandler(q *postQueue) {
 
 	retry := s.b.retries.fail(s.retryKey(q), maxRetryPause)
 	if time.Since(retry.since) >= retryTime || post.Number.Counter <= q.givenUpTo {
-		s.stored.RecordDroppedPost(post.Number)
 		s.log("giving up a post, and the handler PostFailed has failed", failure, "err", err)
+		s.stored.RecordDroppedPost(post.Number, func(letters []wire.DeadLetter) []wire.DeadLetter {
+			return s.keep(letters, q, post, failure)
+		})
 	} else {
 		s.log("the handler PostFailed has failed, retrying", failure, "in", retry.pause, "err", err)
 	}
@@ -107,14 +112,34 @@ func (s *postSender) commitRemoval(q *postQueue) {
 	s.lockAndSchedule() // for the next failure
 }
 
-// logFailure removes a queue's first post, which has failed, and logs the failure with the given message.
-func (s *postSender) logFailure(q *postQueue, message string) {
+// setAside moves a queue's first post, which has failed, from the unsent posts to the dead letters.
+func (s *postSender) setAside(q *postQueue) {
 	post, failure := q.takeFailure()
-	s.remove(post)
-	s.log(message, failure)
+	letters := s.keep(s.outboxState().DeadLetters, q, post, failure) // only the worker changes them
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.outbox.Remove([]store.Post{post})
+	s.outbox.SetDeadLetters(letters)
 }
 
-// maxLoggedPost is how many bytes of a lost post the log shows, so that an operator can make up for it.
+// keep returns the dead letters with a failed post, unless an operator has given it up. If there is no space, the log gets all of its data.
+func (s *postSender) keep(letters []wire.DeadLetter, q *postQueue, post store.Post, f PostFailure) []wire.DeadLetter {
+	if post.Number.Counter <= q.givenUpTo {
+		s.log("an operator has given up a post", f)
+		return letters
+	}
+
+	letters, fits := posts.WithDeadLetter(letters, posts.NewDeadLetter(post, string(f.Reason), f.Detail))
+	if fits {
+		s.log("keeping a post as a dead letter; see 'trunkline rooms dead-letters', or handle such posts in Handlers.PostFailed", f)
+	} else {
+		s.log("losing a post, because the room's dead letters are full; see 'trunkline rooms dead-letters'", f, "base64", base64.StdEncoding.EncodeToString(f.Data))
+	}
+	return letters
+}
+
+// maxLoggedPost is how many bytes of a failed post the log shows as text.
 const maxLoggedPost = 256
 
 func (s *postSender) log(message string, f PostFailure, more ...any) {

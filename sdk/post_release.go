@@ -11,7 +11,7 @@ import (
 
 // start sends the stored posts of a room that has just become active, ahead of any event, and schedules an update for any new posts.
 func (s *postSender) start() {
-	if len(s.committed.Posts) > 0 {
+	if s.committed.NeedsSender() {
 		s.update()
 	}
 	s.lockAndSchedule()
@@ -43,7 +43,7 @@ func (s *postSender) finishTries() {
 	s.reportLate()
 }
 
-// reportLate passes a released room's failed posts to Handlers.PostFailed, or logs and drops them without that handler. It stops once the
+// reportLate passes a released room's failed posts to Handlers.PostFailed, or sets them aside without that handler. It stops once the
 // room cannot commit, is deleted or is needed for a caller or an alarm, or the backend stops. The next backend finds the other failures.
 func (s *postSender) reportLate() {
 	for q := s.findFailure(); q != nil && s.mayStay(); q = s.findFailure() {

@@ -149,6 +149,7 @@ func (s *postSender) update() {
 		return
 	}
 
+	s.applyLetterCommands()
 	s.wantReminder()
 	s.endTries()
 	s.noteChange()
@@ -160,10 +161,11 @@ func (s *postSender) update() {
 
 // wantReminder asks the cluster for a reminder if the room has posts. It does not wait for their commit, because a backend that stops
 // cannot get a reminder any more. It ignores the uncommitted posts of a room that has accepted no one, because that room may never commit.
+// A loaded room has a reminder for its dead letters too, because `trunkline rooms why` asks only rooms that have one.
 func (s *postSender) wantReminder() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.committed.Posts) > 0 || s.outbox.Len() > 0 && !s.expiry.unwanted.Load() {
+	if s.committed.NeedsSender() || s.outbox.Len() > 0 && !s.expiry.unwanted.Load() {
 		s.alarm.reminder.want()
 	}
 }
@@ -338,7 +340,7 @@ func (s *postSender) freeze() {
 	}
 }
 
-// sendLast lets a deleted room send its remaining posts, and logs those that it gives up. It stops when no batch can be sent now, after
+// sendLast lets a deleted room send its remaining posts, and sets aside those that fail. It stops when no batch can be sent now, after
 // lastTriesTime, when a caller waits for the room's successor, or when the backend stops or loses its lease. Then it removes the finished
 // posts from the tombstone.
 func (s *postSender) sendLast() {
@@ -350,7 +352,7 @@ func (s *postSender) sendLast() {
 	for deadline := time.Now().Add(lastTriesTime); ; time.Sleep(arrivalCheck) {
 		s.endTries()
 		for q := s.findFailure(); q != nil; q = s.findFailure() {
-			s.logFailure(q, "giving up a post of a deleted room")
+			s.setAside(q)
 		}
 
 		if s.room.hasCaller() || s.b.messagesStopped.Load() || !s.hasLease() || s.inPhase(phaseGone) {

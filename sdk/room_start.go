@@ -127,6 +127,9 @@ func (r *Room) releaseUnloaded(att *attachment) {
 	})
 
 	if r.life.loader == byWake {
+		if r.postSender.applyLetterCommands() {
+			r.stored.RewriteTombstone()
+		}
 		r.postSender.sendLast()
 	}
 	r.postSender.answerInquiries(true)
@@ -294,7 +297,7 @@ func (r *Room) restore(loading bool) (state store.State, err error) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.deletion.wasStored || len(state.Outbox.Posts) > 0 { // a stored room keeps its stored name, or stays nameless
+	if r.deletion.wasStored || state.Outbox.NeedsSender() { // a stored room keeps its stored name, or stays nameless
 		r.name.settle(cmp.Or(nameOf(r.id, state.Name), nameOf(r.id, state.Outbox.Name)))
 	}
 	r.alarm.restore(state.Alarm)

@@ -18,6 +18,8 @@ type Waiting struct {
 	Posts []WaitingPosts `json:"posts"`
 	// Alarm is nil unless the handler of the room's alarm has failed.
 	Alarm *WaitingAlarm `json:"alarm,omitempty"`
+	// DeadLetters is nil if the SDK is too old to keep them.
+	DeadLetters *WaitingLetters `json:"deadLetters,omitempty"`
 }
 
 // MaxWaitingTargets limits how many targets of unsent posts a Waiting lists, which keeps its encoding below MaxFragment.

@@ -36,6 +36,7 @@ type roomsCommand struct {
 	Overdue        roomOverdueCommand    `cmd:"" help:"List the rooms that fail to load for their alarm, with the reason."`
 	CancelReminder cancelReminderCommand `cmd:"" help:"Stop loading a room for its alarm."`
 	GiveUp         giveUpCommand         `cmd:"" help:"Give up a room's stuck post to another room."`
+	DeadLetters    deadLettersCommand    `cmd:"" help:"List, resend or discard the failed posts that a room keeps."`
 
 	Show       roomShowCommand   `cmd:"" help:"Show a typed room's state, online users, alarm, tasks and recent errors."`
 	Edit       roomEditCommand   `cmd:"" help:"Change a typed room's state, in an editor or from a file."`

@@ -62,6 +62,9 @@ func writeRetries(t io.Writer, name string, retries admin.RoomRetries, now time.
 		writeRow(t, fmt.Sprintf("It has had %s waiting for %q %s: %q.", countPosts(p.Count), p.Target, formatSince(p.Since, now), cause))
 		writeRow(t, "  To give up the first: "+giveUpLine(name, p.Target))
 	}
+	if retries.DeadLetters != nil {
+		writeDeadLetters(t, name, *retries.DeadLetters, now)
+	}
 }
 
 func countPosts(n int) string {

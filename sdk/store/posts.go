@@ -15,11 +15,16 @@ import (
 type Outbox struct {
 	// LastCounter is the Counter in the [wire.PostNumber] of the room's newest post, even if that post has left the outbox.
 	LastCounter uint64
-	// Name is the sending room's name, kept here because a deletion removes it from everywhere else. It is empty without Posts.
+	// Name is the sending room's name, kept here because a deletion removes it from everywhere else. It is empty unless NeedsSender.
 	Name string
 	// Posts are the posts that their targets have yet to confirm, in the order of their numbers.
 	Posts []Post
+	// DeadLetters are the failed posts that wait for an operator, in the order of their numbers.
+	DeadLetters []wire.DeadLetter
 }
+
+// NeedsSender reports whether the outbox may yet send a post, so that a deleted room must keep its name and kind.
+func (o Outbox) NeedsSender() bool { return len(o.Posts) > 0 || len(o.DeadLetters) > 0 }
 
 // Post is a stored post that its target has yet to confirm: its number, time and data, the target room and its region.
 type Post struct {
@@ -53,9 +58,11 @@ const (
 	senderSize = 8 + 16 + 8 + 1
 )
 
-// Equal reports whether two outboxes have the same LastCounter and posts. It compares posts only by number, which determines their data.
+// Equal reports whether two outboxes have the same LastCounter, posts and dead letters. It compares only numbers, which determine the data.
 func (o Outbox) Equal(other Outbox) bool {
-	return o.LastCounter == other.LastCounter && slices.EqualFunc(o.Posts, other.Posts, func(a, b Post) bool { return a.Number == b.Number })
+	return o.LastCounter == other.LastCounter &&
+		slices.EqualFunc(o.Posts, other.Posts, func(a, b Post) bool { return a.Number == b.Number }) &&
+		slices.EqualFunc(o.DeadLetters, other.DeadLetters, func(a, b wire.DeadLetter) bool { return a.Number == b.Number })
 }
 
 // Equal reports whether two Senders have the same Horizon, and the same senders in the same order.

@@ -102,7 +102,7 @@ func (s State) check() error {
 // failedList returns s.Failed with the extra entries that a record keeps there. The posts' regions come first, because an older SDK drops
 // the first entries when the list is full.
 func (s State) failedList(epoch wire.Epoch) []Message {
-	return slices.Concat(s.Outbox.regionEntries(), s.failedWithConnected(epoch))
+	return slices.Concat(s.Outbox.regionEntries(), s.Outbox.deadLetterEntries(), s.failedWithConnected(epoch))
 }
 
 func (r record) encode() []byte {
@@ -166,6 +166,7 @@ func decodeRecord(data []byte) (r record, err error) {
 		err = r.state.readSections(&in)
 	}
 	r.state.cutPostRegions()
+	r.state.cutDeadLetters()
 	r.state.Content = in.Rest
 	if in.Failed || r.kind != kindSeal && r.kind != kindState {
 		err = errDamaged

@@ -145,6 +145,9 @@ func describeWaiting(waiting wire.Waiting) admin.RoomRetries {
 	for _, p := range waiting.Posts {
 		out.Posts = append(out.Posts, admin.StuckPosts{Target: p.Target, Count: p.Count, Since: pastTime(p.Since), Cause: p.Cause})
 	}
+	if letters := waiting.DeadLetters; letters != nil && letters.Count > 0 {
+		out.DeadLetters = new(describeLetters(letters))
+	}
 	if a := waiting.Alarm; a != nil {
 		out.Alarm = &admin.FailedAlarm{Failures: a.Failures, Since: pastTime(a.Since)}
 	}

@@ -60,6 +60,7 @@ func (a *API) routes() []route {
 		{"GET /v1/rooms/{room}/inspect", ownApp, afterJoin, a.rooms.inspect}, // package admin closes it to share links
 		{"POST /v1/rooms/{room}/inspect", ownApp, afterJoin, a.rooms.inspect},
 		{"POST /v1/rooms/{room}/give-up", operator, afterJoin, a.rooms.giveUpPosts},
+		{"POST /v1/rooms/{room}/dead-letters", operator, afterJoin, a.rooms.deadLetters},
 		{"DELETE /v1/rooms/{room}/reminder", operator, afterJoin, a.rooms.cancelReminder},
 		{"GET /v1/overdue", operator, afterJoin, a.rooms.listOverdue},
 		{"GET /v1/disconnects", ownApp, afterJoin, a.rooms.listDisconnects},

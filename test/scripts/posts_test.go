@@ -153,6 +153,11 @@ func (s *scenario) inquire(name string, opts map[string]string) {
 		upTo, _ := strconv.ParseUint(opts["upTo"], 10, 64)
 		head = wire.GiveUpHead(wire.GiveUp{Target: target, UpTo: upTo})
 	}
+	for _, action := range []wire.LetterAction{wire.ResendLetters, wire.DiscardLetters} {
+		if last, err := strconv.ParseUint(opts[string(action)], 10, 64); err == nil {
+			head = wire.LetterHead(wire.LetterCommand{Action: action, Last: last})
+		}
+	}
 
 	id := s.tunnel.addChannel(&channel{name: name, isRequest: true, isInquiry: true})
 	open := s.open(id, "", 1, wire.JoinBody{Transport: []byte(wire.HTTPTransport), Request: head.Append(nil)})
@@ -171,6 +176,10 @@ func (n *fakeTunnel) describeWaiting(name string, body []byte) string {
 	for _, p := range waiting.Posts {
 		parts = append(parts, fmt.Sprintf("%s %d..%d", p.Target, p.First, p.Last))
 		n.details[name] = p.Cause
+	}
+	for _, l := range waiting.DeadLetters.List {
+		parts = append(parts, fmt.Sprintf("dead %s %d:%.8s %s", l.Target, l.Number, l.Data, l.Reason))
+		n.details[name] = l.Detail
 	}
 	if waiting.Alarm != nil {
 		parts = append(parts, fmt.Sprint("alarm ", waiting.Alarm.Failures))

@@ -180,6 +180,9 @@ func (s *fakeStore) describe(t *testing.T) string {
 	if len(state.Outbox.Posts) > 0 {
 		text += fmt.Sprint(" posts=", len(state.Outbox.Posts))
 	}
+	if len(state.Outbox.DeadLetters) > 0 {
+		text += fmt.Sprint(" letters=", len(state.Outbox.DeadLetters))
+	}
 	if len(state.Senders.List) > 0 {
 		text += fmt.Sprint(" senders=", len(state.Senders.List))
 	}

@@ -566,7 +566,7 @@ func (c *Committer) SaveWithRetries() {
 func (c *Committer) delete(outbox store.Outbox, senders store.Senders) error {
 	if !c.deleted || !outbox.Equal(c.committed.Outbox) {
 		remains := store.Remains{Requests: c.keyed.recent(), Outbox: outbox, Senders: senders}
-		if len(outbox.Posts) > 0 {
+		if outbox.NeedsSender() {
 			remains.Kind = cmp.Or(c.content.Kind(), c.committed.Kind)
 		}
 		if err := c.writeTombstone(remains); err != nil {

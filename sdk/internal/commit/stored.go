@@ -215,11 +215,12 @@ func (st *storedRoom) RecordFailure(client ClientKey, seq uint64) {
 func (st *storedRoom) RecordAlarmFailure(next store.Alarm) { st.amend().Alarm = next }
 
 // RecordDroppedPost removes a post from the last checkpoint and forces its commit, so that the next backend of an abandoned room does not
-// send the post.
-func (st *storedRoom) RecordDroppedPost(number wire.PostNumber) {
+// send the post. keep gets the checkpoint's dead letters, and returns those to store.
+func (st *storedRoom) RecordDroppedPost(number wire.PostNumber, keep func([]wire.DeadLetter) []wire.DeadLetter) {
 	outbox := &st.amend().Outbox
 	outbox.Posts = slices.DeleteFunc(slices.Clone(outbox.Posts), func(p store.Post) bool { return p.Number == number })
-	if len(outbox.Posts) == 0 {
+	outbox.DeadLetters = keep(outbox.DeadLetters)
+	if !outbox.NeedsSender() {
 		outbox.Name = ""
 	}
 }

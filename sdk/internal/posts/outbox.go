@@ -18,11 +18,14 @@ type Outbox struct {
 	lastCounter uint64       // only rises
 	posts       []store.Post // in order; checkpoints share the array, so its elements never change
 	size        int          // of the posts' data
+
+	deadLetters []wire.DeadLetter // checkpoints share this array too
 }
 
 // Restore replaces the outbox with the stored one.
 func (o *Outbox) Restore(stored store.Outbox) {
 	o.lastCounter = stored.LastCounter
+	o.deadLetters = stored.DeadLetters
 	o.replace(slices.Clip(stored.Posts))
 }
 
@@ -70,11 +73,15 @@ func (o *Outbox) Remove(gone []store.Post) {
 	o.replace(kept)
 }
 
-// State returns the unsent posts and the last counter for a checkpoint. name is the sending room's name, or "" if it has none. The result
-// includes it only if there are posts.
+// State returns the outbox for a checkpoint. name is the sending room's name, or "" if it has none. The result includes it only if there
+// are posts or dead letters.
 func (o *Outbox) State(name string) store.Outbox {
-	if len(o.posts) == 0 {
-		return store.Outbox{LastCounter: o.lastCounter}
+	state := store.Outbox{LastCounter: o.lastCounter, DeadLetters: o.deadLetters}
+	if len(o.posts) > 0 {
+		state.Posts = slices.Clip(o.posts)
 	}
-	return store.Outbox{LastCounter: o.lastCounter, Name: name, Posts: slices.Clip(o.posts)}
+	if state.NeedsSender() {
+		state.Name = name
+	}
+	return state
 }

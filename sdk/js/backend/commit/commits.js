@@ -274,7 +274,7 @@ export class Committer {
     await this.#flight?.catch(ignore);
     const stored = this.#stored, change = stored.changes;
     stored.senders.forgetOld();
-    const kind = stored.outbox.size ? this.#room.posts.senderKind : ""; // the targets of the unsent posts must still learn it
+    const kind = stored.outbox.needsSender ? this.#room.posts.senderKind : ""; // the targets of the unsent posts must still learn it
     const state = { ...stored.postSections(), ...kind && { kind } };
     await this.#stall(CAUSES.save, this.#writeTombstone(state))?.catch((error) => this.#fail(error));
     this.#succeed({ state, change, writes: true });

@@ -10,7 +10,6 @@ import { FencedError } from "../store/store.js";
 /** @import { Session } from "../api.js" */
 /** @import { Data } from "../checks.js" */
 /** @import { StoreMonitor } from "./monitor.js" */
-/** @import { Post } from "../posts/posts.js" */
 /** @import { Alarm } from "../store/record.js" */
 /** @import { Reply } from "../requests/reply.js" */
 /** @import { RoomState } from "../room/room.js" */
@@ -237,10 +236,10 @@ export class StoredRoom {
     this.amend({ failed: [...others, { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES) });
   }
 
-  /** Removes a post from the state that an abandoned room leaves to its next backend. @param {Post} post */
-  dropPost(post) {
+  /** Changes the outbox that an abandoned room leaves to its next backend. @param {(outbox: Outbox) => void} change */
+  amendOutbox(change) {
     const outbox = new Outbox(this.#latest.state.outbox);
-    outbox.remove(post);
+    change(outbox);
     this.amend({ outbox: outbox.snapshot(this.#room.name) });
   }
 

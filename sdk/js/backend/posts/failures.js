@@ -1,4 +1,7 @@
+import { isUtf8 } from "node:buffer";
+import { deadLetterOf } from "./dead-letters.js";
 import { RETRY_TIME_MS } from "../room/retries.js";
+/** @import { Outbox } from "./outbox.js" */
 /** @import { Post } from "./posts.js" */
 /** @import { RoomState } from "../room/room.js" */
 /** @import { Router } from "../router.js" */
@@ -23,11 +26,11 @@ import { RETRY_TIME_MS } from "../room/retries.js";
  */
 /** @typedef {() => void} Done */
 
-/** How many bytes of a lost post the log shows, so that an operator can repair the loss. */
+/** How many bytes of a post that an operator has given up the log shows. */
 const MAX_LOGGED = 256;
 
 /**
- * Calls a room's handler `postFailed` for each post that the room has given up, or logs the loss if there is no handler, and removes the
+ * Calls a room's handler `postFailed` for each post that the room has given up, or keeps it as a dead letter, and removes the
  * post from the outbox. The handler's changes and the post's removal are one checkpoint.
  */
 export class PostFailures {
@@ -48,15 +51,15 @@ export class PostFailures {
   }
 
   /**
-   * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is
-   * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs and removes them,
-   * and calls `done` at once.
+   * Passes failed posts to the handler `postFailed` or the dead letters, and removes them from the outbox. It calls `done` once that is
+   * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room runs no handler, and calls
+   * `done` at once.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
    */
   report(failures, stored, done) {
     const room = this.#room;
     if (room.posts.outlivesRoom) {
-      for (const failure of failures) this.#log(failure, stored);
+      for (const failure of failures) this.#setAside(failure, stored);
       return done();
     }
 
@@ -67,7 +70,7 @@ export class PostFailures {
   }
 
   /**
-   * Takes a checkpoint and passes the first failed post to the handler `postFailed`, or logs the post if there is no such handler. It then
+   * Takes a checkpoint and passes the first failed post to the handler `postFailed`, or keeps the post if there is no such handler. It then
    * enqueues the other failures, each as a task of its own, so that ticks can run between them. If the checkpoint fails, it starts over
    * after the next commit.
    * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {Promise<void>}
@@ -85,12 +88,12 @@ export class PostFailures {
     if (!room.runsHandlers) return; // the next backend tries the posts again
 
     if (hasHandler) await this.#run(failures[0], stored);
-    else this.#log(failures[0], stored);
+    else this.#setAside(failures[0], stored);
     if (!stored.abandoned) this.report(failures.slice(1), stored, done);
   }
 
   /**
-   * Passes the posts that failed during the room's release to `postFailed` or the log, before the last commit and as long as `mayStay`
+   * Passes the posts that failed during the room's release to `postFailed` or the dead letters, before the last commit and as long as `mayStay`
    * allows. The next backend rediscovers any failures that remain unreported.
    * @param {() => boolean} mayStay
    */
@@ -100,19 +103,22 @@ export class PostFailures {
       if (hasHandler && trace.on && mayStay()) await trace.begin("postFailed");
       if (!stored || !mayStay()) return;
       if (hasHandler) await this.#run(failure, stored);
-      else this.#log(failure, stored);
+      else this.#setAside(failure, stored);
     }
   }
 
   /** @param {FailedPost} failure @param {StoredRoom} stored */
-  async #run({ post, reason, detail, targetID, isGivenUp }, stored) {
+  async #run(failure, stored) {
+    const { post, reason, detail, targetID, isGivenUp } = failure;
     const room = this.#room, { failures, handlers } = room, { retries } = this.#router;
     stored.outbox.remove(post);
     stored.changed();
 
     try {
       try {
-        await failures.call("postFailed", () => handlers.postFailed?.(room.api, { target: post.target, data: Buffer.from(post.data), reason, detail }));
+        const described = { target: post.target, data: Buffer.from(post.data), reason, detail };
+        const result = await failures.call("postFailed", () => handlers.postFailed?.(room.api, described));
+        if (result === "keep") this.#keep(failure, stored.outbox);
       } catch (error) {
         const goesOn = await failures.report("postFailed", error);
         if (!goesOn) throw error;
@@ -125,16 +131,33 @@ export class PostFailures {
       failures.giveUp("postFailed", error);
       if (failures.excused) return;
       const { since } = retries.fail(this.retryKey(targetID));
-      if (isGivenUp || Date.now() - since >= RETRY_TIME_MS) stored.dropPost(post);
+      if (isGivenUp || Date.now() - since >= RETRY_TIME_MS) stored.amendOutbox((outbox) => this.#keep(failure, outbox));
     }
   }
 
   /** @param {FailedPost} failure @param {StoredRoom} stored */
-  #log({ post, reason, detail }, stored) {
-    const { posts } = this.#room, advice = posts.outlivesRoom ? "the room is deleted" : "add the handler postFailed to react";
-    const what = `a post of room ${this.#room.label} to ${JSON.stringify(post.target)}`, data = JSON.stringify(String(post.data.subarray(0, MAX_LOGGED)));
-    this.#router.log.error(`trunkline: giving up ${what} (${reason}): ${JSON.stringify(detail)}; ${advice}; its ${post.data.length} bytes begin with ${data}`);
-    stored.outbox.remove(post);
+  #setAside(failure, stored) {
+    this.#keep(failure, stored.outbox);
     stored.changed();
+  }
+
+  /**
+   * Turns a failed post into a dead letter, unless an operator has given it up. If there is no space, the log gets all of its data.
+   * @param {FailedPost} failure @param {Outbox} outbox
+   */
+  #keep({ post, reason, detail, isGivenUp }, outbox) {
+    const { log } = this.#router, { label } = this.#room;
+    const what = `a post of room ${label} to ${JSON.stringify(post.target)} (${reason}: ${JSON.stringify(detail)})`;
+    outbox.remove(post);
+
+    if (isGivenUp) {
+      const data = JSON.stringify(String(post.data.subarray(0, MAX_LOGGED)));
+      log.error(`trunkline: an operator has given up ${what}; its ${post.data.length} bytes begin with ${data}`);
+    } else if (outbox.addDeadLetter(deadLetterOf(post, reason, detail))) {
+      log.error(`trunkline: keeping ${what} as a dead letter; see \`trunkline rooms dead-letters\`, or handle such posts in postFailed`);
+    } else {
+      const data = isUtf8(post.data) ? JSON.stringify(String(post.data)) : `${post.data.toString("base64")} in base64`;
+      log.error(`trunkline: losing ${what}, because the room's dead letters are full; see \`trunkline rooms dead-letters\`; its data is ${data}`);
+    }
   }
 }

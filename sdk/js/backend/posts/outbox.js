@@ -1,3 +1,5 @@
+import { withDeadLetter } from "./dead-letters.js";
+/** @import { DeadLetter } from "./dead-letters.js" */
 /** @import { Post, StoredOutbox } from "./posts.js" */
 
 /** How many unsent posts one room may have, and how many bytes of data they may have together. */
@@ -11,6 +13,8 @@ export class Outbox {
   #bytes;
   /** The counter of the room's newest post, even if that was sent. */
   #lastCounter;
+  /** Checkpoints share the array, so it is replaced and never modified. @type {DeadLetter[]} */
+  #deadLetters;
   /** The cached result of `snapshot`. It is undefined after a change, and if the room has never posted. @type {StoredOutbox | undefined} */
   #snapshot;
 
@@ -19,6 +23,7 @@ export class Outbox {
     this.#posts = new Set(stored?.posts);
     this.#bytes = stored?.posts.reduce((sum, post) => sum + post.data.length, 0) ?? 0;
     this.#lastCounter = stored?.lastCounter ?? 0;
+    this.#deadLetters = stored?.deadLetters ?? [];
     this.#snapshot = stored;
   }
 
@@ -30,12 +35,27 @@ export class Outbox {
     return this.#lastCounter;
   }
 
+  /** @returns {readonly DeadLetter[]} */
+  get deadLetters() {
+    return this.#deadLetters;
+  }
+
+  /** Whether the outbox may yet send a post, so that a deleted room must keep its name and kind. */
+  get needsSender() {
+    return this.#posts.size > 0 || this.#deadLetters.length > 0;
+  }
+
+  /** @param {number} count @param {number} bytes the size of all their data */
+  hasSpace(count, bytes) {
+    return this.#posts.size + count <= MAX_POSTS && this.#bytes + bytes <= MAX_BYTES;
+  }
+
   /**
    * Throws a QuotaExceededError if this many further posts would exceed the outbox's limit on posts or bytes.
    * @param {number} count @param {number} bytes the size of all their data
    */
   checkSpace(count, bytes) {
-    if (this.#posts.size + count <= MAX_POSTS && this.#bytes + bytes <= MAX_BYTES) return;
+    if (this.hasSpace(count, bytes)) return;
     const problem = `the room has ${this.#posts.size} unsent posts with ${this.#bytes} bytes, and the limits are ${MAX_POSTS} and 1 MiB`;
     throw new DOMException(`post: ${problem}; post less, or see the log for a target that is unreachable`, "QuotaExceededError");
   }
@@ -59,14 +79,34 @@ export class Outbox {
     this.#snapshot = undefined;
   }
 
+  /** Keeps a dead letter, and reports whether there was space. @param {DeadLetter} letter */
+  addDeadLetter(letter) {
+    const letters = withDeadLetter(this.#deadLetters, letter);
+    if (!letters) return false;
+    this.#deadLetters = letters;
+    this.#snapshot = undefined;
+    return true;
+  }
+
+  /** @param {DeadLetter} letter */
+  removeDeadLetter(letter) {
+    this.#deadLetters = this.#deadLetters.filter((other) => other !== letter);
+    this.#snapshot = undefined;
+  }
+
   /**
-   * Returns the unsent posts, the room's name and the last counter for a checkpoint, or undefined if the room has never posted. The result
+   * Returns the unsent posts, the dead letters, the room's name and the last counter for a checkpoint, or undefined if the room has never posted. The result
    * stays the same object until the posts change.
-   * @param {string} name the room's name, or "". The result has it only while there are unsent posts
+   * @param {string} name the room's name, or "". The result has it only while `needsSender`
    */
   snapshot(name) {
     if (!this.#lastCounter) return undefined;
-    this.#snapshot ??= { lastCounter: this.#lastCounter, name: this.#posts.size ? name : "", posts: [...this.#posts] };
+    this.#snapshot ??= {
+      lastCounter: this.#lastCounter,
+      name: this.needsSender ? name : "",
+      posts: [...this.#posts],
+      ...this.#deadLetters.length > 0 && { deadLetters: this.#deadLetters },
+    };
     return this.#snapshot;
   }
 }

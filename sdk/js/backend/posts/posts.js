@@ -2,6 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { encodeReason } from "../checks.js";
+/** @import { DeadLetter } from "./dead-letters.js" */
 
 /** @typedef {{ epoch: bigint, counter: number }} PostNumber orders the posts of one room, also across its deletions */
 /** @typedef {PostNumber & { time: number, data: Buffer }} BatchedPost `time` is when the room has made it, in Unix milliseconds */
@@ -13,7 +14,10 @@ import { encodeReason } from "../checks.js";
  *   batch, and `outcome` belongs to the last of them
  */
 /** @typedef {{ status: number, code: number, body: Buffer }} Result what a node reports of a try. Without a response, `status` is 0 */
-/** @typedef {{ lastCounter: number, name: string, posts: Post[] }} StoredOutbox `name` is the room's, which a deletion removes everywhere else */
+/**
+ * @typedef {{ lastCounter: number, name: string, posts: Post[], deadLetters?: DeadLetter[] }} StoredOutbox `name` is the room's, which a
+ *   deletion removes everywhere else
+ */
 /** @typedef {PostNumber & { room: bigint, arrival: number, outcome: number }} Sender the last post that has arrived from one room */
 /** @typedef {{ horizon: number, list: Sender[] }} StoredSenders `horizon` is the latest arrival among the forgotten senders, or 0 */
 

@@ -240,6 +240,7 @@ export class PostSender {
    */
   advance() {
     const { app } = this.#router, outbox = this.#room.stored?.committed.outbox;
+    if (outbox?.deadLetters && this.#room.phase === "active") this.#room.reminder.require(); // `rooms why` asks only rooms with a reminder
     if (!outbox?.posts.length) return;
     this.#room.reminder.require(); // the cluster may be new, and lack the reminder
     if (!app) return this.#warn(outbox.posts[0], OLD_NODE); // only a node says which names mean the same room

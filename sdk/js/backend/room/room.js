@@ -240,6 +240,7 @@ export class RoomState {
       this.expiry.start();
       this.commits?.advance();
       this.posts.advance();
+      this.inquiries.applyLetterCommands();
       this.rejoins.start(handler === "load");
       await this.alarm.start(); // an overdue alarm precedes the waiting messages
     });
@@ -303,8 +304,9 @@ export class RoomState {
 
   /** Ends a room that neither the store has nor a caller has asked for. Sessions that came meanwhile load it again. */
   async #releaseUnloaded() {
+    const hasCommands = this.inquiries.applyLetterCommands();
+    if (hasCommands || !this.posts.hasCommitted) await this.commits?.delete();
     const hasPosts = this.posts.hasCommitted; // of a deleted room
-    if (!hasPosts) await this.commits?.delete();
     if (this.phase !== "loading") return;
     this.#accept("releasing");
     if (hasPosts) await this.commits?.sendLastPosts();

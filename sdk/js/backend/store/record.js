@@ -2,6 +2,7 @@
 
 import * as crypto from "node:crypto";
 import { decodeOutbox, decodeSenders, encodeOutbox, encodeSenders } from "../posts/posts.js";
+import { cutDeadLetters, encodeDeadLetters } from "./dead-letters.js";
 import { cutPostRegions, encodePostRegions } from "./post-regions.js";
 /** @import { Message, NewState, State } from "./store.js" */
 
@@ -181,7 +182,7 @@ export function encodeHead(kind, epoch, previous, state) {
     encodeHeader(sections.length ? MAGIC_SECTIONS : MAGIC, kind, epoch, previous),
     encodeList(handled),
     // The regions come first, because an older SDK drops the first entries when the list of failed messages is full.
-    encodeList([...encodePostRegions(state.outbox), ...failed, ...encodeConnected(connected, epoch)]),
+    encodeList([...encodePostRegions(state.outbox), ...encodeDeadLetters(state.outbox), ...failed, ...encodeConnected(connected, epoch)]),
     ...sections.length ? [Buffer.of(sections.length / 2), ...sections] : [],
   ]);
 
@@ -242,7 +243,8 @@ export function decodeFull(body, folder) {
   if (!middle || middle.end > body.length || kind !== SEAL && kind !== STATE) return;
 
   const epoch = body.readBigUInt64BE(5), [handled, entries] = lists;
-  const failed = cutPostRegions(entries, middle.sections.outbox), connected = cutConnected(failed, epoch);
+  const { outbox } = middle.sections;
+  const failed = cutDeadLetters(cutPostRegions(entries, outbox), outbox), connected = cutConnected(failed, epoch);
   const state = { ...middle.sections, content: body.subarray(middle.end), handled, failed, ...connected && { connected } };
   return { kind, epoch, previous: Number(body.readBigUInt64BE(13)), state };
 }

@@ -294,18 +294,19 @@ test("a room that deletes itself answers its call, shows its last view and sends
   }
 });
 
-test("a post that fails while its deleted sender waits for a page is reported", async (t) => {
+test("a post that fails while its deleted sender waits for a page becomes a dead letter", async (t) => {
   class Giver extends Box {
     quit = call(() => {
       this.post(Box, "target").receive("bomb");
       this.delete();
     });
   }
-  const game = await start(t, { giver: Giver, box: Box }, { allowFailures: true });
+  const errors = [], log = { info() {}, warn() {}, error: (line) => errors.push(line) };
+  const game = await start(t, { giver: Giver, box: Box }, { log });
   await game.app.join("giver", "bob"); // he never leaves
   await game.as("ann").giver().quit();
-  await until(() => game.failures.length);
-  assert.match(game.failures[0].message, /its sender is deleted.*dangerous.*bomb/);
+  await until(() => errors.length);
+  assert.match(errors[0], /"box:target".*dangerous.* as a dead letter/);
 });
 
 test("a page whose first commit is slow still creates its room", async (t) => {

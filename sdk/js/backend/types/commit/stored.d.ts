@@ -4,7 +4,6 @@ import { RoomWriter } from "./room-writer.js";
 import { SenderList } from "../posts/senders.js";
 import type { Session } from "../api.js";
 import type { StoreMonitor } from "./monitor.js";
-import type { Post } from "../posts/posts.js";
 import type { Alarm } from "../store/record.js";
 import type { Reply } from "../requests/reply.js";
 import type { RoomState } from "../room/room.js";
@@ -88,8 +87,8 @@ export declare class StoredRoom {
     recordFailure(session: {
         key: string;
     }, seq: number): void;
-    /** Removes a post from the state that an abandoned room leaves to its next backend. @param {Post} post */
-    dropPost(post: Post): void;
+    /** Changes the outbox that an abandoned room leaves to its next backend. @param {(outbox: Outbox) => void} change */
+    amendOutbox(change: (outbox: Outbox) => void): void;
     /** Returns what a checkpoint or a tombstone has of the room's posts. */
     postSections(): {
         outbox: import("../posts/posts.js").StoredOutbox | undefined;

@@ -30,7 +30,7 @@ export type FailedPost = {
 };
 export type Done = () => void;
 /**
- * Calls a room's handler `postFailed` for each post that the room has given up, or logs the loss if there is no handler, and removes the
+ * Calls a room's handler `postFailed` for each post that the room has given up, or keeps it as a dead letter, and removes the
  * post from the outbox. The handler's changes and the post's removal are one checkpoint.
  */
 export declare class PostFailures {
@@ -40,14 +40,14 @@ export declare class PostFailures {
     /** @param {string} [targetID] */
     retryKey(targetID?: string): string;
     /**
-     * Passes failed posts to the handler `postFailed` or the log, and removes them from the outbox. It calls `done` once that is
-     * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room only logs and removes them,
-     * and calls `done` at once.
+     * Passes failed posts to the handler `postFailed` or the dead letters, and removes them from the outbox. It calls `done` once that is
+     * committed, and never if the room leaves first. A releasing room keeps them for `reportLate`. A deleted room runs no handler, and calls
+     * `done` at once.
      * @param {FailedPost[]} failures @param {StoredRoom} stored @param {Done} done @returns {void}
      */
     report(failures: FailedPost[], stored: StoredRoom, done: Done): void;
     /**
-     * Passes the posts that failed during the room's release to `postFailed` or the log, before the last commit and as long as `mayStay`
+     * Passes the posts that failed during the room's release to `postFailed` or the dead letters, before the last commit and as long as `mayStay`
      * allows. The next backend rediscovers any failures that remain unreported.
      * @param {() => boolean} mayStay
      */

@@ -1,3 +1,4 @@
+import type { DeadLetter } from "./dead-letters.js";
 export type PostNumber = {
     epoch: bigint;
     counter: number;
@@ -33,6 +34,7 @@ export type StoredOutbox = {
     lastCounter: number;
     name: string;
     posts: Post[];
+    deadLetters?: DeadLetter[];
 };
 export type Sender = PostNumber & {
     room: bigint;
@@ -43,6 +45,7 @@ export type StoredSenders = {
     horizon: number;
     list: Sender[];
 };
+/** @import { DeadLetter } from "./dead-letters.js" */
 /** @typedef {{ epoch: bigint, counter: number }} PostNumber orders the posts of one room, also across its deletions */
 /** @typedef {PostNumber & { time: number, data: Buffer }} BatchedPost `time` is when the room has made it, in Unix milliseconds */
 /** @typedef {BatchedPost & { target: string, region?: string }} Post a post that its target has yet to confirm */
@@ -53,7 +56,10 @@ export type StoredSenders = {
  *   batch, and `outcome` belongs to the last of them
  */
 /** @typedef {{ status: number, code: number, body: Buffer }} Result what a node reports of a try. Without a response, `status` is 0 */
-/** @typedef {{ lastCounter: number, name: string, posts: Post[] }} StoredOutbox `name` is the room's, which a deletion removes everywhere else */
+/**
+ * @typedef {{ lastCounter: number, name: string, posts: Post[], deadLetters?: DeadLetter[] }} StoredOutbox `name` is the room's, which a
+ *   deletion removes everywhere else
+ */
 /** @typedef {PostNumber & { room: bigint, arrival: number, outcome: number }} Sender the last post that has arrived from one room */
 /** @typedef {{ horizon: number, list: Sender[] }} StoredSenders `horizon` is the latest arrival among the forgotten senders, or 0 */
 /** The size limits of a post's data, and of a room's name. */

@@ -6,9 +6,6 @@ import { REFUSED, TRY_LATER, encodeUse } from "../../shared/protocol.js";
 /** @import { FailedPost } from "../../shared/types.js" */
 /** @import { Host } from "./host.js" */
 
-/** How many characters of a lost post the log shows, so that an operator can repair the loss. */
-const MAX_LOGGED = 500;
-
 /** Parses the JSON `["method", argument, ...]` into `{ method, args }`, and returns undefined for anything else. @param {string} text */
 export function decodeUse(text) {
   try {
@@ -25,7 +22,7 @@ export const describePost = (data) => decodeUse(String(data)) ?? { method: "", a
 /**
  * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
  * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room. A post of `postFailed`
- * from the room itself runs that hook again, and a deleted room only reports it as lost.
+ * from the room itself runs that hook again, and a deleted room refuses it, so that it becomes a dead letter.
  * @param {Host} host @param {Buffer} data @param {string} from
  */
 export async function receivePost(host, data, from) {
@@ -34,7 +31,7 @@ export async function receivePost(host, data, from) {
 
   const { method, args } = use, { object } = host.instance, isOwnFailure = method === "postFailed" && from === host.room.name;
   if (host.record.phase === "deleted") {
-    if (isOwnFailure) return reportLost(host, String(data));
+    if (isOwnFailure) throw new CloseError(REFUSED, "deleted");
     throw new CloseError(TRY_LATER, "the room is being deleted"); // its successor gets the post
   }
 
@@ -48,15 +45,16 @@ export async function receivePost(host, data, from) {
 
 /**
  * Runs the room's `postFailed`. If that throws, the room reports the exception and posts the failure to itself, so that it is retried like
- * any other post. A deleted room only reports the loss.
- * @param {Host} host @param {PostFailure} failure
+ * any other post. It returns "keep", for a dead letter, if the room is deleted or that retry has failed too.
+ * @param {Host} host @param {PostFailure} failure @returns {Promise<"keep" | undefined>}
  */
 export async function receiveFailure(host, { target, data, reason, detail }) {
   if (target === host.seating?.matchmaker) return; // the game did not send it
   /** @type {FailedPost} */
   const failed = { target, reason, detail, ...describePost(data) };
   const retry = encodeUse("postFailed", [failed]); // encoded now, because the function may modify its argument
-  if (host.record.phase === "deleted") return reportLost(host, retry);
+  const isRetry = target === host.room.name && failed.method === "postFailed";
+  if (isRetry || host.record.phase === "deleted") return "keep";
 
   try {
     await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed), lacksCaller: true });
@@ -64,9 +62,4 @@ export async function receiveFailure(host, { target, data, reason, detail }) {
     host.report(error);
     host.room.post(host.room.name, retry); // if that throws too, the SDK reloads the room and tries again
   }
-}
-
-/** @param {Host} host @param {string} failure */
-function reportLost(host, failure) {
-  host.report(new Error(`a post has failed, and its sender is deleted: ${failure.slice(0, MAX_LOGGED)}`), `${host.kind.name}.postFailed`);
 }
