@@ -41,7 +41,7 @@ type RouteFlags struct {
 	Room        []string `help:"Rule that finds the room of a request: path:/parties/*/{room}, query:NAME or header:NAME. Of several rules, the first match counts. The rule 'host' gives each room a host of its own, and is the default for a wildcard." placeholder:"RULE" sep:"none"`
 	DefaultRoom string   `help:"Room for the requests that match no rule, such as those for the app's page. If omitted, they get status 404." placeholder:"NAME"`
 	Login       string   `help:"Who checks logins. With 'token', the node requires a Trunkline token. With 'server', it passes every request to the app's server." enum:"token,server" default:"token" placeholder:"MODE"`
-	Exclusive   bool     `help:"Whether to close /room/ and /agent/ to the app's clients. Its own servers can still call rooms there."`
+	Exclusive   bool     `help:"Whether to close /room/ and /agent/ to the app's clients. Its own servers can still call rooms there." negatable:""`
 
 	FrameAncestors []string `help:"Origins whose pages may show a room's own host in a frame, such as https://app.example.com. Default: only the room's own pages." placeholder:"ORIGIN"`
 }

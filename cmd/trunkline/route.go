@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
 	"github.com/trunkline-edge/trunkline/server"
 )
 
 type routeCommand struct {
-	Set    routeSetCommand    `cmd:"" help:"Give an app a host name, or replace all settings of that host."`
+	Set    routeSetCommand    `cmd:"" help:"Give an app a host name, or change that host's settings. Omitted flags keep their values."`
 	List   routeListCommand   `cmd:"" help:"List the hosts of apps, with the state of their certificates."`
 	Delete routeDeleteCommand `cmd:"" help:"Take a host name from an app. Open connections continue."`
 }
@@ -28,32 +30,70 @@ type routeSetCommand struct {
 	server.RouteFlags
 }
 
-func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+// applyTo returns the route with the values of the given flags.
+func (c *routeSetCommand) applyTo(route admin.RouteRequest, given []string) admin.RouteRequest {
+	route.Host = c.Host
+	for _, flag := range given {
+		switch flag {
+		case "room":
+			route.Rules = c.Rules()
+		case "default-room":
+			route.DefaultRoom = c.DefaultRoom
+		case "login":
+			route.Login = c.Login
+		case "exclusive":
+			route.Exclusive = c.Exclusive
+		case "frame-ancestors":
+			route.FrameAncestors = c.Origins()
+		}
+	}
+	return route
+}
+
+// splitRoutes returns an app's route for a host, which is the zero value if there is none, and its other routes.
+func splitRoutes(ctx context.Context, client *admin.Client, app appID, host string) (own admin.RouteRequest, others []admin.RouteRequest, err error) {
+	list, err := client.Routes(ctx, app)
+	for _, route := range list.Routes {
+		if route.Host == host {
+			own = route.RouteRequest
+		} else {
+			others = append(others, route.RouteRequest)
+		}
+	}
+	return own, others, err
+}
+
+func isExclusive(r admin.RouteRequest) bool { return r.Exclusive }
+
+func needsRoomTokens(r admin.RouteRequest) bool {
+	return strings.HasPrefix(r.Host, "*.") && r.Login == admin.LoginToken
+}
+
+func (c *routeSetCommand) Run(ctx context.Context, k *kong.Context, w *cli, client *admin.Client, app appID) error {
 	host, hostErr := hostroute.ParseRouteHost(c.Host) // an invalid host is left for the node to report
+	current, _, err := splitRoutes(ctx, client, app, host)
+	if err != nil {
+		return err
+	}
+	req := c.applyTo(current, givenFlags(k))
+
 	_, isWildcard := hostroute.CutWildcard(host)
 	isExactHost := hostErr == nil && !isWildcard
-	if isExactHost && len(c.Rules()) == 0 && c.DefaultRoom == "" {
+	if isExactHost && len(req.Rules) == 0 && req.DefaultRoom == "" {
 		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
 	}
 
-	warnOfOpenedPaths := checkLastExclusiveRoute(ctx, w, client, app, host)
-	route, err := client.SetRoute(ctx, app, admin.RouteRequest{
-		Host: c.Host, Rules: c.Rules(), DefaultRoom: c.DefaultRoom, Login: c.Login, Exclusive: c.Exclusive, FrameAncestors: c.Origins(),
-	})
+	route, err := client.SetRoute(ctx, app, req)
 	if err != nil {
 		return err
 	}
 
 	// The warnings are deferred, so that they appear below the result.
 	defer warnOfMissingCertificate(w, route)
-	needsRoomTokens := strings.HasPrefix(route.Host, "*.") && route.Login == admin.LoginToken
-	if needsRoomTokens {
+	if needsRoomTokens(route.RouteRequest) {
 		defer warnOfOtherRoutes(ctx, w, client, app)
 	}
 	defer warnOfOpenRooms(w, route)
-	if !route.Exclusive {
-		defer warnOfOpenedPaths()
-	}
 
 	return c.print(w, route, func(t io.Writer) {
 		writeRow(t, "host", route.Host)
@@ -65,29 +105,13 @@ func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 			writeRow(t, "frame ancestors", strings.Join(route.FrameAncestors, " "))
 		}
 		writeRow(t, "certificate", route.Certificate)
-		if needsRoomTokens {
+		if needsRoomTokens(route.RouteRequest) {
 			writeRow(t, "The app's clients now need a token for one room, except at its other routes. Guests cannot create its rooms.")
 		}
 		if route.Certificate == admin.CertificatePending && route.Advice == "" {
 			writeRow(t, "The order needs a DNS record that leads the host to the nodes. If you add one later, repeat this command to order at once.")
 		}
 	})
-}
-
-// checkLastExclusiveRoute must precede a change to a host's route. It returns a function to call if the change leaves the host without
-// --exclusive, which warns if no other route keeps /room/ and /agent/ closed.
-func checkLastExclusiveRoute(ctx context.Context, w *cli, client *admin.Client, app appID, host string) (warn func()) {
-	list, err := client.Routes(ctx, app)
-	exclusive := slices.DeleteFunc(list.Routes, func(r admin.HostRoute) bool { return !r.Exclusive })
-	return func() {
-		switch {
-		case err != nil:
-			w.warn("cannot check whether the app still has an exclusive route; run 'trunkline apps route list': " + err.Error())
-		case len(exclusive) == 1 && exclusive[0].Host == host:
-			w.warn(host + " was the app's only exclusive route, so /room/ and /agent/ are now open to its clients; " +
-				"to close them, set a route with --exclusive")
-		}
-	}
 }
 
 // warnOfOtherRoutes warns of each route of the app that still opens its rooms, although a wildcard route now gives each room its own host.
@@ -144,14 +168,33 @@ func (c *routeListCommand) Run(ctx context.Context, w *cli, client *admin.Client
 type routeDeleteCommand struct {
 	appFlags
 	routeHostArg
+	confirmFlag
+}
+
+// describeOpenings says which restrictions of an app end with one of its routes, or returns "" if none does.
+func describeOpenings(deleted admin.RouteRequest, others []admin.RouteRequest) string {
+	var effects []string
+	if isExclusive(deleted) && !slices.ContainsFunc(others, isExclusive) {
+		effects = append(effects, "This opens /room/ and /agent/ to the app's clients, because no other route is exclusive.")
+	}
+	if needsRoomTokens(deleted) && !slices.ContainsFunc(others, needsRoomTokens) {
+		effects = append(effects, "This lets tokens for the whole app, such as those of guests, into every room.")
+	}
+	return strings.Join(effects, " ")
 }
 
 func (c *routeDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	host, _ := hostroute.ParseRouteHost(c.Host) // an invalid host is left for the node to report
-	warnOfOpenedPaths := checkLastExclusiveRoute(ctx, w, client, app, host)
-	err := client.DeleteRoute(ctx, app, c.Host)
-	if err == nil {
-		defer warnOfOpenedPaths()
+	route, others, err := splitRoutes(ctx, client, app, host)
+	if err != nil {
+		return err
 	}
+	if openings := describeOpenings(route, others); openings != "" {
+		if err := c.confirm(w, openings, "open", "open"); err != nil {
+			return err
+		}
+	}
+
+	err = client.DeleteRoute(ctx, app, c.Host)
 	return c.printResult(w, map[string]string{"appId": app, "deleted": c.Host}, err, func(t io.Writer) { writeRow(t, "deleted", c.Host) })
 }

@@ -82,28 +82,44 @@ func TestRouteCommandsWarnOfAMissingCertificate(t *testing.T) {
 	}
 }
 
-func TestRouteCommandsWarnWhenTheyOpenTheRoomPaths(t *testing.T) {
+func TestRouteSetChangesOnlyWhatIsGiven(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
 	a.mustRun(t, "", "apps", "create", "shop")
-	for _, step := range []struct {
-		command string
-		warns   bool
-	}{
-		{"set shop a.example.com --default-room home", false},
-		{"set shop a.example.com --default-room home --exclusive", false},
-		{"set shop a.example.com --default-room hall --exclusive", false},
-		{"set shop b.example.com --default-room home", false},
-		{"set shop A.example.com. --default-room home --json", true},
-		{"set shop a.example.com --default-room home --exclusive", false},
-		{"set shop b.example.com --default-room home --exclusive", false},
-		{"set shop a.example.com --default-room home", false},
-		{"delete shop a.example.com", false},
-		{"delete shop B.example.com", true},
+	for _, step := range []struct{ args, want string }{
+		{"a.example.com --room query:id --exclusive", "room query:id default room - login token exclusive yes"},
+		{"A.example.com. --default-room home", "room query:id default room home login token exclusive yes"},
+		{"a.example.com --login server", "room query:id default room home login server exclusive yes"},
+		{"a.example.com --no-exclusive --room=", "room - default room home login server exclusive no"},
+		{"a.example.com --login token --room query:r --default-room=", "room query:r default room - login token exclusive no"},
+		{"*.b.example.com --frame-ancestors https://example.org", "exclusive no frame ancestors https://example.org"},
+		{"*.b.example.com --exclusive", "exclusive yes frame ancestors https://example.org"},
+		{"*.b.example.com --frame-ancestors=", "exclusive yes certificate"},
+	} {
+		out := a.mustRun(t, "", strings.Fields("apps route set shop "+step.args)...)
+		if got := strings.Join(strings.Fields(out), " "); !strings.Contains(got, step.want) {
+			t.Errorf("%s: got %q, want %q", step.args, got, step.want)
+		}
+	}
+}
+
+func TestRouteDeleteAsksBeforeItOpensRooms(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	a.mustRun(t, "", "apps", "create", "shop")
+	for _, step := range []struct{ command, question string }{
+		{"set shop a.example.com --default-room home --exclusive", ""},
+		{"set shop b.example.com --default-room home --exclusive", ""},
+		{"delete shop a.example.com", ""},
+		{"delete shop B.example.com", "opens /room/ and /agent/"},
+		{"delete shop b.example.com --yes", ""},
+		{"set shop *.c.example.com", ""},
+		{"delete shop *.c.example.com", "into every room"},
+		{"delete shop *.c.example.com --yes", ""},
 	} {
 		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
 		status := runCLI(t, term, strings.Fields("apps route "+step.command)...)
-		if status != exitOK || strings.Contains(term.err.String(), "are now open") != step.warns {
+		if (status == exitOK) != (step.question == "") || !strings.Contains(term.err.String(), step.question) {
 			t.Errorf("%s: status %d: %s", step.command, status, term.err.String())
 		}
 	}

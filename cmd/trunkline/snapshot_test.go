@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/system/osfile"
@@ -43,5 +44,26 @@ func TestRestoreAndRecoverByRootLeaveTheFilesToTheirOwner(t *testing.T) {
 			}
 			return err
 		}))
+	}
+}
+
+func TestRestoreListsTheSecretsUnlessItKnowsTheCurrentOnes(t *testing.T) {
+	t.Parallel()
+	dir, snapshot := stoppedNodeWithSnapshot(t)
+	restore := []string{"snapshot", "restore", snapshot, "--old-key-file", filepath.Join(dir, "node", "cluster.key"), "--data-dir"}
+	for _, c := range []struct {
+		args  []string
+		warns bool
+	}{
+		{[]string{t.TempDir()}, true}, // in the prompt
+		{[]string{t.TempDir(), "--yes"}, true},
+		{[]string{t.TempDir(), "--yes", "--previous-data-dir", dir}, false},
+		{[]string{dir, "--yes"}, false},
+	} {
+		term := newTestCLI("")
+		runCLI(t, term, append(restore, c.args...)...)
+		if got := term.err.String(); strings.Contains(got, "These secrets are then valid") != c.warns || !c.warns && got != "" {
+			t.Errorf("%q: %s", c.args, got)
+		}
 	}
 }

@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
+	"net/http"
 	"strings"
 	"time"
 
@@ -21,7 +23,7 @@ type webhookSetCommand struct {
 	appFlags
 	URL        string   `arg:"" optional:"" name:"url" help:"URL of the receiver."`
 	URLFile    string   `name:"url-file" help:"File (mode 0600) with the URL, for a URL that contains a token." placeholder:"FILE"`
-	Kind       []string `help:"Kinds of events to send, such as joined,left. Default: all." placeholder:"KIND"`
+	Kind       []string `help:"Kinds of events to send, such as joined,left, or 'all'. Default: the webhook's current kinds, or all." placeholder:"KIND"`
 	SecretFile string   `help:"File (mode 0600) with the signing secret. Default: the webhook's current secret, or a new one." placeholder:"FILE"`
 }
 
@@ -35,16 +37,32 @@ func (c *webhookSetCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 		return err
 	}
 
-	former, _ := client.Webhook(ctx, app) // fails if the app has none
-	hook, err := client.SetWebhook(ctx, app, admin.WebhookRequest{URL: cmp.Or(c.URL, url), Kinds: c.Kind, Secret: secret})
+	kinds, err := c.chooseKinds(ctx, client, app)
+	if err != nil {
+		return err
+	}
+	hook, err := client.SetWebhook(ctx, app, admin.WebhookRequest{URL: cmp.Or(c.URL, url), Kinds: kinds, Secret: secret})
 	if err != nil {
 		return err
 	}
 	defer warnOfWebhookGaps(w, hook)
-	if len(former.Kinds) > 0 && len(c.Kind) == 0 {
-		defer w.warn("the webhook now gets all kinds of events; to limit it again, repeat the command with --kind " + strings.Join(former.Kinds, ","))
-	}
 	return c.print(w, hook, func(t io.Writer) { writeWebhook(t, hook) })
+}
+
+// chooseKinds returns the kinds of events to send, or nil for all.
+func (c *webhookSetCommand) chooseKinds(ctx context.Context, client *admin.Client, app appID) ([]string, error) {
+	if len(c.Kind) == 1 && strings.EqualFold(c.Kind[0], "all") {
+		return nil, nil
+	}
+	if len(c.Kind) > 0 {
+		return c.Kind, nil
+	}
+
+	current, err := client.Webhook(ctx, app)
+	if failure, ok := errors.AsType[*admin.Failure](err); ok && failure.Status == http.StatusNotFound {
+		return nil, nil
+	}
+	return current.Kinds, err
 }
 
 func writeWebhook(t io.Writer, hook admin.Webhook) {

@@ -39,20 +39,18 @@ func TestWebhookCommandsNeverShowTheURLOrAnOldSecret(t *testing.T) {
 	a.mustFail(t, "has no webhook", "apps", "webhook", "test", "shop")
 }
 
-func TestWebhookSetWarnsWhenItDropsTheFilter(t *testing.T) {
+func TestWebhookSetKeepsTheKindsUnlessTheyAreGiven(t *testing.T) {
 	t.Parallel()
 	receiver := httptest.NewServer(http.NotFoundHandler())
 	defer receiver.Close()
 	a := startNode(t, "dev")
 	a.mustRun(t, "", "apps", "create", "shop")
-	for i, step := range []struct {
-		flags string
-		warns bool
-	}{{"", false}, {"--kind joined", false}, {"--kind left", false}, {"", true}, {"", false}} {
-		term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
-		status := runCLI(t, term, strings.Fields("apps webhook set shop "+receiver.URL+" "+step.flags)...)
-		if status != exitOK || strings.Contains(term.err.String(), "repeat the command with --kind") != step.warns {
-			t.Errorf("step %d: status %d: %s", i, status, term.err.String())
+	for i, step := range []struct{ flags, kinds string }{
+		{"", "all"}, {"--kind joined", "joined"}, {"--kind left", "left"}, {"", "left"}, {"--kind all", "all"}, {"", "all"},
+	} {
+		out := a.mustRun(t, "", strings.Fields("apps webhook set shop "+receiver.URL+" "+step.flags)...)
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), "kinds "+step.kinds) {
+			t.Errorf("step %d: want the kinds %s, got:\n%s", i, step.kinds, out)
 		}
 	}
 }

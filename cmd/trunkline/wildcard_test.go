@@ -134,7 +134,7 @@ func TestRouteSetReadsHostsAndOriginsAsTyped(t *testing.T) {
 	a.mustRun(t, "", append(set, "*.notes.example.test", "--frame-ancestors", "plan.chat.example.test")...)
 	a.mustFail(t, "no room may frame another", append(set, "*.chat.example.test")...)
 
-	a.mustRun(t, "", append(set, "*.notes.example.test")...)
+	a.mustRun(t, "", append(set, "*.notes.example.test", "--frame-ancestors=")...)
 	if listed := a.mustRun(t, "", "apps", "route", "list"); strings.Contains(listed, "FRAME") {
 		t.Errorf("without origins, the list is %s", listed)
 	}
@@ -207,10 +207,10 @@ func TestOrdinaryRouteStaysOpenBesideRoomHostsAndWarns(t *testing.T) {
 	a.mustRun(t, "", "apps", "create", "notes")
 	route(false, "set", "notes", "api.example.com", "--room", "query:room")
 	route(false, "set", "notes", "*.notes.example.com", "--login", "server")
-	route(true, "set", "notes", "*.notes.example.com")
+	route(true, "set", "notes", "*.notes.example.com", "--login", "token")
 	route(true, "list")
 	route(true, "set", "notes", "api.example.com", "--room", "query:doc", "--login", "server")
-	route(true, "set", "notes", "api.example.com", "--default-room", "plan")
+	route(true, "set", "notes", "api.example.com", "--default-room", "plan", "--room=", "--login", "token")
 	route(false, "set", "notes", "api.example.com", "--default-room", "_site", "--exclusive")
 	route(false, "set", "notes", "www.notes.example.com", "--default-room", "www")
 	route(false, "list")
