@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -31,6 +32,16 @@ func readChart(t *testing.T, name string) (values map[string]any) {
 // Each key of changed, such as "service.type", replaces a default value.
 func renderChart(t *testing.T, changed map[string]any) map[string]map[string]any {
 	t.Helper()
+	objects, err := renderUpgrade(t, changed, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return objects
+}
+
+// renderUpgrade is like renderChart for a cluster that has the installed objects, by kind.
+func renderUpgrade(t *testing.T, changed map[string]any, installed map[string]map[string]any) (map[string]map[string]any, error) {
+	t.Helper()
 	chart := template.New("").Option("missingkey=error")
 	text := func(marshal func(any) ([]byte, error)) func(any) (string, error) {
 		return func(v any) (string, error) {
@@ -44,7 +55,7 @@ func renderChart(t *testing.T, changed map[string]any) map[string]map[string]any
 		"quote":         func(s string) string { return `"` + s + `"` },
 		"fail":          func(message string) (string, error) { return "", errors.New(message) },
 		"fromYamlArray": func(s string) (list []any, err error) { return list, yaml.Unmarshal([]byte(s), &list) },
-		"lookup":        func(...string) map[string]any { return nil },
+		"lookup":        func(_, kind, _, _ string) map[string]any { return installed[kind] },
 		"default": func(fallback, v any) any {
 			if isSet, _ := template.IsTrue(v); isSet {
 				return v
@@ -79,7 +90,7 @@ func renderChart(t *testing.T, changed map[string]any) map[string]map[string]any
 			continue
 		}
 		if err := file.Execute(&b, data); err != nil {
-			t.Fatal(err)
+			return nil, err
 		}
 		for dec := yaml.NewDecoder(strings.NewReader(b.String())); ; {
 			var object struct {
@@ -95,7 +106,7 @@ func renderChart(t *testing.T, changed map[string]any) map[string]map[string]any
 			objects[object.Kind+" "+object.Metadata.Name] = object.Rest
 		}
 	}
-	return objects
+	return objects, nil
 }
 
 // yamlPath returns the value at a path of keys and indexes.
@@ -150,28 +161,28 @@ func TestChartStartsNodes(t *testing.T) {
 }
 
 // Proves rule web.15.
-func TestChartTrustsProxiesOnlyBehindAnIngress(t *testing.T) {
+func TestChartTrustsNoProxyByDefault(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		changed map[string]any
-		want    string
-	}{
-		{nil, "--proxy-from=private --proxy-protocol=none"},
-		{map[string]any{"service.type": "LoadBalancer"}, ""},
-		{map[string]any{"service.type": "NodePort"}, ""},
-		{map[string]any{"settings.tls": "on"}, ""},
-		{map[string]any{"settings.proxy-from": "10.0.0.0/24"}, ""}, // its proxy sends PROXY headers
-		{map[string]any{"settings.proxy-from": "none"}, ""},
-	} {
-		var got []string
-		for _, arg := range yamlPath(t, renderChart(t, c.changed)["StatefulSet edge"], "spec", "template", "spec", "containers", 0, "args").([]any) {
-			if strings.HasPrefix(arg.(string), "--proxy-") {
-				got = append(got, arg.(string))
-			}
-		}
-		if strings.Join(got, " ") != c.want {
-			t.Errorf("%v: got %q, want %q", c.changed, got, c.want)
-		}
+	if text := fmt.Sprint(renderChart(t, nil)); strings.Contains(text, "proxy-from") {
+		t.Errorf("the chart sets proxy-from: %s", text)
+	}
+}
+
+func TestChartUpgradeAsksForTheProxyThatItTrustedByDefault(t *testing.T) {
+	t.Parallel()
+	running := renderChart(t, nil)["StatefulSet edge"]
+	installed := map[string]map[string]any{"StatefulSet": running}
+	if _, err := renderUpgrade(t, nil, installed); err != nil {
+		t.Errorf("an upgrade from this chart: %v", err)
+	}
+
+	container := yamlPath(t, running, "spec", "template", "spec", "containers", 0).(map[string]any)
+	container["args"] = append(container["args"].([]any), "--proxy-from=private")
+	if _, err := renderUpgrade(t, nil, installed); err == nil || !strings.Contains(err.Error(), "set settings.proxy-from") {
+		t.Errorf("an upgrade that would stop trusting the Ingress: %v", err)
+	}
+	if _, err := renderUpgrade(t, map[string]any{"settings.proxy-from": "10.0.8.0/24"}, installed); err != nil {
+		t.Errorf("an upgrade that names the Ingress: %v", err)
 	}
 }
 

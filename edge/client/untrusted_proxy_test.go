@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Rule web.15: A proxy outside `--proxy-from` causes a warning. The Helm chart trusts proxies only where it exposes no port
-// outside Kubernetes.
+// Rule web.15: A proxy outside `--proxy-from` causes a warning. The Helm chart trusts only the proxies that its values
+// name.
 func TestUntrustedForwardedAddressCausesOneWarning(t *testing.T) {
 	request := func(w *fixture, header string) {
 		c := w.DialRaw(w.HTTP)

@@ -90,7 +90,7 @@ func (w *installation) upgradesEveryRelease(t *testing.T) {
 		}
 		old := filepath.Join(testenv.CheckOut(t, commit), "deploy/helm/trunkline")
 		harness.Check(t, w.helm("install", "edge", old, "--set", "settings.region=eu"))
-		w.upgrade(t, "--reuse-values")
+		w.upgrade(t, "--reuse-values", "--set", "settings.proxy-from=private", "--set", "settings.proxy-protocol=none")
 	}
 	runPods(t, w.controlPlane, w.pods)
 	if members := w.pods[0].exec(t, "members"); strings.Count(members, " eu ") != 3 {

@@ -17,8 +17,7 @@ keySecret: trunkline-key
 # For certificates from Let's Encrypt instead, set acme-domain, acme-email and tls "on". Keep client-addr, because the node's
 # user may not bind port 443: let `service.ports` map 443 to 8080, and set `probes.scheme` to HTTPS.
 #
-# With tls "off" and a service of type ClusterIP, the nodes trust X-Forwarded-For from all private addresses, which includes every pod.
-# To choose the networks yourself, set proxy-from, and set proxy-protocol to "none" unless your proxy sends PROXY headers.
+# Behind a proxy, set proxy-from to its network, and set proxy-protocol to "none" unless it sends PROXY headers.
 settings:
   region: local
   tls: "off"

@@ -1,14 +1,18 @@
 {{/* `helm upgrade --reuse-values` omits the defaults of values that are newer than the installed chart, so each may be absent. */}}
 
 {{/*
-Not empty if clients can reach the nodes only through an HTTP proxy, and the operator has configured none.
-Other types of service can give a client from the internet a machine's private address, with which it could forge X-Forwarded-For.
-These defaults are not in values.yaml, where proxy-protocol would change the meaning of an operator's proxy-from.
+Fails if the running nodes trust every pod as a proxy, as in the chart of 0.8.0, and the values name no proxy. All clients behind an Ingress
+would suddenly share the limits of one address.
 */}}
-{{- define "trunkline.behindIngress" -}}
-{{- $s := .Values.settings -}}
-{{- if and (eq .Values.service.type "ClusterIP") (eq (print $s.tls) "off") (not (index $s "proxy-from")) (not (index $s "proxy-protocol")) -}}
-true
+{{- define "trunkline.checkProxies" -}}
+{{- if not (index .Values.settings "proxy-from") -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name -}}
+{{- range (index .spec.template.spec.containers 0).args -}}
+{{- if eq (print .) "--proxy-from=private" -}}
+{{- fail "the chart trusts no proxy by default: set settings.proxy-from to the network of your Ingress controller, or to none, and settings.proxy-protocol to none" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 

@@ -1,4 +1,5 @@
 {{- $metricsPort := include "trunkline.metricsPort" . -}}
+{{- include "trunkline.checkProxies" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -55,10 +56,6 @@ spec:
             - --key-file=/var/lib/trunkline/cluster.key
             - --join={{ .Release.Name }}-nodes
             - --bootstrap-expect={{ .Values.bootstrapExpect }}
-            {{- if include "trunkline.behindIngress" . }}
-            - --proxy-from=private
-            - --proxy-protocol=none
-            {{- end }}
             {{- with $metricsPort }}
             - --metrics-addr=:{{ . }}
             {{- end }}
