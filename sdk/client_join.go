@@ -124,6 +124,8 @@ type joiner struct {
 	// reached lists the configured address of the last served connection, and the addresses that have answered a dial since.
 	// If the client dials again, each of these nodes has refused or lost it, so dialStaggered does not use them as alternatives.
 	reached []string
+	// rejecting lists the configured addresses that have rejected the token or the app since the last served connection.
+	rejecting []string
 }
 
 // connect gets a token, dials addr, or another node if addr is silent, and joins the room there, all within dialTimeout. It asks for a new
@@ -222,7 +224,7 @@ func (j *joiner) joinOver(ctx context.Context, d dial.Result[dial.Transport], to
 	if err != nil {
 		t.Close()
 		j.queue.withdraw()
-		return nil, j.refusedBy(d, err)
+		return nil, j.refusedBy(d, token, err)
 	}
 
 	return conn, nil
@@ -291,17 +293,21 @@ func (j *joiner) handshake(conn *connection, token string) error {
 }
 
 // refusedBy takes the error of a failed handshake, and returns the error to report, with the learned node's address or, if it fits, a
-// hint about the port. It makes later dials avoid the node if another might accept the client. It forgets a learned address that may belong
-// to another cluster, and then hides the close code so that the refusal does not stop the client.
-func (j *joiner) refusedBy(d dial.Result[dial.Transport], err error) error {
+// hint about the port. It makes later dials avoid the node if another might accept the client. If the node may belong to another cluster,
+// refusedBy hides the close code, which would stop the client or replace its token, and forgets a learned address.
+func (j *joiner) refusedBy(d dial.Result[dial.Transport], token string, err error) error {
 	if mayWorkElsewhere(err) {
 		j.nodes.Avoid(d.Remote)
 	}
 
+	isDoubtful := j.mayBeAnotherCluster(d, token, err)
+	if isDoubtful {
+		err = errors.New(err.Error())
+	}
+
 	if d.Learned {
-		if j.mayBeAnotherCluster(err) {
+		if isDoubtful {
 			j.nodes.Forget(d.Remote)
-			err = errors.New(err.Error()) // hide the close code, which would stop the client
 		}
 		return fmt.Errorf("connect to the learned node %s: %w", d.Remote, err)
 	}
@@ -319,11 +325,27 @@ func mayWorkElsewhere(err error) bool {
 	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere || closed.Code == wire.CodeTryLater
 }
 
-// mayBeAnotherCluster reports whether err is a final refusal that a cluster without this app would give: an unknown app, or a bad token
-// that the client cannot replace. A learned address may have been reassigned to such a cluster.
-func (j *joiner) mayBeAnotherCluster(err error) bool {
+// mayBeAnotherCluster reports whether a node may have rejected a rejoin only because its address has gone to another cluster. That is ruled
+// out once the token has expired, or every configured address has rejected it.
+func (j *joiner) mayBeAnotherCluster(d dial.Result[dial.Transport], token string, err error) bool {
 	closed, ok := errors.AsType[*CloseError](err)
-	return ok && (closed.Code == wire.CodeUnknownApp || closed.Code == wire.CodeBadToken && !j.tokens.mayReplace())
+	if !ok || !j.everConnected {
+		return false
+	}
+	if closed.Code != wire.CodeUnknownApp && closed.Code != wire.CodeBadToken {
+		return false
+	}
+
+	if !d.Learned && !slices.Contains(j.rejecting, d.Origin) {
+		j.rejecting = append(j.rejecting, d.Origin)
+	}
+	isUnasked := func(addr string) bool { return !slices.Contains(j.rejecting, addr) }
+	if slices.ContainsFunc(j.cfg.Addrs, isUnasked) && !isTokenExpired(token) {
+		return true
+	}
+
+	j.rejecting = nil // for the next token
+	return false
 }
 
 // addPortHint returns err with a hint about the right port if a wrong port has probably caused it, and otherwise unchanged.

@@ -196,6 +196,7 @@ func (c *Client) adopt(conn *connection, out *outbox) {
 	reply := conn.reply
 	resumed := c.join.everConnected
 	c.join.everConnected = true
+	c.join.rejecting = nil
 	c.tokens.rejected = false
 
 	c.watchNodes(conn, out)

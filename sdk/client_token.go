@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 )
 
 // tokenKeeper supplies a client's tokens, from TokenSource or else from ClientConfig.Token, and remembers the last one.
@@ -67,20 +68,33 @@ func UserOf(token string) string { return tokenUserID(cleanText(token)) }
 
 // tokenUserID returns the user ID in a JWT, which is its "sub" claim or else its "id" claim, or "". It does not verify the token.
 func tokenUserID(token string) string {
+	claims := claimsOf(token)
+	return cmp.Or(claims.Subject, claims.User)
+}
+
+// isTokenExpired reports whether a JWT has an expiry that has passed by this machine's clock.
+func isTokenExpired(token string) bool {
+	expires := claimsOf(token).Expires
+	return expires != 0 && expires < float64(time.Now().Unix())
+}
+
+type tokenClaims struct {
+	User    string  `json:"id"`
+	Subject string  `json:"sub"` // set in tokens from IssueToken
+	Expires float64 `json:"exp"`
+}
+
+// claimsOf returns the unverified claims of a JWT, or none if it is malformed.
+func claimsOf(token string) (claims tokenClaims) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
-		return ""
+		return claims
 	}
 
 	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
 	if err != nil {
-		return ""
-	}
-
-	var claims struct {
-		User    string `json:"id"`
-		Subject string `json:"sub"` // set in tokens from IssueToken
+		return claims
 	}
 	_ = json.Unmarshal(payload, &claims)
-	return cmp.Or(claims.Subject, claims.User)
+	return claims
 }

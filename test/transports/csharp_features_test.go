@@ -51,6 +51,7 @@ func TestCSharpClient(t *testing.T) {
 			"it logs in with an ID token":           (*cSharpGame).logsInWithIDToken,
 			"an expired guest stays the same user":  (*cSharpGame).renewsExpiredLogin,
 			"a forgotten guest logs in again":       (*cSharpGame).replacesForgottenLogin,
+			"a disabled login replaces no guest":    (*cSharpGame).stopsWhenDisabled,
 			"a banned guest stops trying":           (*cSharpGame).stopsWhenBanned,
 		} {
 			running.Go(func() {
@@ -259,6 +260,16 @@ func (g *cSharpGame) replacesForgottenLogin() {
 
 func (g *cSharpGame) stopsWhenBanned() {
 	g.openExpiredGuest(http.StatusForbidden, `{"code": "banned"}`)
+	g.wantClosedBeforeJoining()
+}
+
+func (g *cSharpGame) stopsWhenDisabled() {
+	g.openExpiredGuest(http.StatusNotFound, `{"code": "login_disabled"}`)
+	g.wantClosedBeforeJoining()
+}
+
+func (g *cSharpGame) wantClosedBeforeJoining() {
+	g.t.Helper()
 	_, _, err := g.Wait(harness.Context(g.t), 0, func(e event) bool { return e.What == "closed" || e.What == "connected" })
 	if err != nil || g.count("connected") > 0 {
 		g.t.Errorf("got the events %v, want the room closed; error: %v", g.All(), err)

@@ -13,6 +13,7 @@ namespace Trunkline
         internal const int BadToken = 4002;
         internal const int TokenExpired = 4401;
         internal const int Banned = 4403;
+        internal const int UnknownApp = 4502;
         internal const string BrokenText = "The connection to the node broke";
 
         internal CloseReason(int code, string text) => (Code, Text) = (code, text);

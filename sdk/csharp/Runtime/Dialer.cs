@@ -55,6 +55,10 @@ namespace Trunkline
             {
                 return Fail(new CloseReason(CloseReason.Banned, error.Message));
             }
+            catch (LoginException error) when (error.Code == "login_disabled")
+            {
+                return Fail(new CloseReason(CloseReason.BadToken, error.Message));
+            }
             catch (Exception error) // GetToken may throw anything
             {
                 return Fail(CloseReason.OfHttpStatus((error as LoginException)?.Status ?? 0, "Cannot get a token: " + error.Message));

@@ -51,11 +51,24 @@ namespace Trunkline
         public Task<string> WithIdTokenAsync(string provider, string idToken, CancellationToken cancel = default) =>
             PostAsync("login/" + Uri.EscapeDataString(provider), "{" + JsonPair("idToken", idToken) + "}", null, cancel);
 
-        /// <summary>Exchanges a guest's renewable token, until 30 days after its expiry, for a new one of the same user.</summary>
+        /// <summary>Exchanges a guest's renewable token, even an expired one, for a new one of the same user.</summary>
         public Task<string> RenewAsync(string token, CancellationToken cancel = default) => PostAsync("renew", "{}", token, cancel);
 
         /// <summary>Returns the user ID in a token of a node or of your server, or "" if it is malformed. It does not verify the token.</summary>
         public static string UserOf(string token)
+        {
+            var claims = ClaimsOf(token);
+            return JsonField(claims, "sub") ?? JsonField(claims, "id") ?? "";
+        }
+
+        /// <summary>Reports whether a token has an expiry that has passed by this machine's clock.</summary>
+        internal static bool HasExpired(string token)
+        {
+            var match = Regex.Match(ClaimsOf(token), @"""exp""\s*:\s*([0-9]+)");
+            return long.TryParse(match.Groups[1].Value, out var expires) && expires < DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+        }
+
+        private static string ClaimsOf(string token)
         {
             var parts = token.Split('.');
             if (parts.Length != 3) return "";
@@ -64,29 +77,33 @@ namespace Trunkline
             var bytes = new byte[text.Length];
             if (!Convert.TryFromBase64String(text, bytes, out var size)) return "";
 
-            var claims = WithoutNestedValues(Encoding.UTF8.GetString(bytes, 0, size)); // the claim "data" may have an "id" too
-            return JsonField(claims, "sub") ?? JsonField(claims, "id") ?? "";
+            return WithoutNestedValues(Encoding.UTF8.GetString(bytes, 0, size)); // the claim "data" may have an "id" too
         }
 
         private async Task<string> PostAsync(string path, string body, string? token, CancellationToken cancel)
         {
             LoginException? failure = null;
+            LoginException? rejection = null; // counts only if every node agrees, because a node may belong to another cluster
             foreach (var node in Nodes)
             {
                 try
                 {
                     return await PostAsync(node, path, body, token, cancel).ConfigureAwait(false);
                 }
-                catch (LoginException error) when (error.Code == "not_found") // a newer node may have the route
+                catch (LoginException error) when (error.Code == "not_renewable")
                 {
-                    failure ??= error;
+                    rejection = error;
+                }
+                catch (LoginException error) when (error.Code is "not_found" or "app_not_found")
+                {
+                    rejection ??= error;
                 }
                 catch (LoginException error) when (error.Code == null || error.Status >= 500) // a node's own rejection holds for all nodes
                 {
                     failure = error;
                 }
             }
-            throw failure!;
+            throw failure ?? rejection!;
         }
 
         private async Task<string> PostAsync(string node, string path, string body, string? token, CancellationToken cancel)

@@ -1,5 +1,6 @@
 #nullable enable
 using System;
+using System.Collections.Generic;
 using System.Security.Cryptography;
 using System.Text;
 using System.Threading;
@@ -22,6 +23,7 @@ namespace Trunkline
         private readonly byte[] clientId = new byte[16];
         private readonly CancellationTokenSource ending = new();
         private readonly TaskCompletionSource<Task> left = Tasks.NewSource<Task>();
+        private HashSet<string> unasked = new(); // the nodes that have yet to reject a rejoin before the client believes it
         private RoomState state;
         private Connection? pending; // replaces Current once its node has accepted the client
         private string user = ""; // the sender of the outbox's messages
@@ -118,6 +120,7 @@ namespace Trunkline
         /// <summary>Handles the end of a connection, or of an attempt that got none, and returns what to do next.</summary>
         public Reconnect HandleEnd(Connection? connection, CloseReason reason)
         {
+            if (connection != null && MayBeOtherCluster(connection, reason)) reason = new CloseReason(CloseReason.Broken, reason.Text);
             if (pending == connection) pending = null;
             if (Current == connection) Current = null;
             if (IsClosed) return Reconnect.Never;
@@ -126,6 +129,24 @@ namespace Trunkline
             if (then == Reconnect.Never) Finish(reason);
             else if (Current == null) SetStatus(HasJoined ? RoomStatus.Reconnecting : RoomStatus.Connecting, reason);
             return then;
+        }
+
+        // Reports whether a node may have rejected a rejoin only because its address has gone to another cluster. That is ruled out once
+        // the token has expired, or every node has rejected it.
+        private bool MayBeOtherCluster(Connection connection, CloseReason reason)
+        {
+            if (!HasJoined) return false;
+            if (!reason.NeedsNewToken && reason.Code != CloseReason.UnknownApp) return false;
+            if (connection != pending)
+            {
+                unasked = new HashSet<string> { connection.Node }; // it has served the session, so it can judge the next token too
+                return false;
+            }
+
+            unasked.Remove(connection.Node);
+            if (unasked.Count > 0 && !Login.HasExpired(tokens.Current!)) return true;
+            unasked = new HashSet<string>(tokens.Nodes); // for the next token
+            return false;
         }
 
         public void Handle(Connection connection, Frame frame, byte[]? data)
@@ -172,6 +193,7 @@ namespace Trunkline
             var (room, next, down) = Handshake.ReadConnected(connected);
             _ = Current?.LeaveAsync();
             (Current, pending, TokenRejected) = (connection, null, false);
+            unasked = new HashSet<string>(tokens.Nodes);
             ForgetBefore(next);
             if (IsClosed) return;
             renumbered = Math.Max(seen, seenAtConnect) - Math.Min(seen, seenAtConnect) >= Stride;

@@ -29,6 +29,9 @@ namespace Trunkline
         /// <summary>Whether the client logs in by itself, and so becomes a new user whenever it replaces its token.</summary>
         public bool LogsIn { get; }
 
+        /// <summary>The URLs of the nodes.</summary>
+        public string[] Nodes => login.Nodes;
+
         public bool CanReplace => LogsIn || options.GetToken != null;
 
         /// <summary>Gets the first token, or one in place of a rejected token.</summary>
@@ -47,7 +50,7 @@ namespace Trunkline
                 current = await login.RenewAsync(current, cancel).ConfigureAwait(false);
                 return true;
             }
-            catch (LoginException error) when (error.Code is "not_renewable" or "not_found" or "login_disabled")
+            catch (LoginException error) when (error.Code is "not_renewable" or "not_found")
             {
                 return false;
             }

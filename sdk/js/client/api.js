@@ -36,13 +36,14 @@ export function warnUnknown(name, options, known) {
 
 /**
  * Posts to the first reachable node. While a node is silent, the next one gets the request too. A request with an idempotency key
- * waits instead, because only one node knows that key.
+ * waits instead, because only one node knows that key. A node that knows neither the app nor the token may belong to another cluster,
+ * so its rejection counts only if every node agrees.
  * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}
  */
 export async function post({ nodes, app }, path, time, body, headers) {
-  let failure;
+  let failure, rejection;
   const untried = new Set(await inOrder(nodes));
   /** @param {string} node */
   const send = async (node) => {
@@ -58,20 +59,23 @@ export async function post({ nodes, app }, path, time, body, headers) {
     const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
     throw Object.assign(new Error(message), { code: json?.code, status: answer.status });
   };
-  while (untried.size) {
-    try {
-      return (await staggered([...untried].slice(0, headers?.["Idempotency-Key"] ? 1 : Infinity), send))[0];
-    } catch (error) {
-      const { code, status } = /** @type {{ code?: unknown, status: number }} */ (error);
-      if (code === "not_found") { // a newer node may have the route
-        failure ??= error;
-        continue;
-      }
+  let isFinal = false;
+  /** @param {any} error */
+  const note = (error) => {
+    if (error.code === "not_renewable") rejection = error;
+    else if (error.code === "not_found" || error.code === "app_not_found") rejection ??= error;
+    else if (!isFinal) {
       failure = error;
-      if (code && status < 500) break; // only a node's own rejection holds for all nodes
+      isFinal = error.code && error.status < 500; // only a node's own rejection holds for all nodes
     }
+    throw error;
+  };
+  while (untried.size && !isFinal) {
+    try {
+      return (await staggered([...untried].slice(0, headers?.["Idempotency-Key"] ? 1 : Infinity), (node) => send(node).catch(note)))[0];
+    } catch { /* noted */ }
   }
-  throw failure;
+  throw failure ?? rejection;
 }
 
 /**

@@ -1,9 +1,9 @@
 import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
 import { addresses, createRoom, inOrder, warnUnknown } from "./api.js";
-import { codeOfStatus, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
+import { codeOfError, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
 import { passesTrial, seeker } from "./nearer.js";
-import { login, logout, remembered, userOf } from "./remember.js";
+import { claimsOf, login, logout, remembered, userOf } from "./remember.js";
 import { quotaError, uniqueID } from "./runtime.js";
 import { staggered } from "./stagger.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
@@ -97,6 +97,8 @@ export class Room {
   #lastNode = ""; // the node of the latest attempt or move
   /** The nodes that have closed a connection or sent the client away since the last join. @type {Set<string>} */
   #refusing = new Set();
+  /** The nodes that have yet to reject a rejoin before the client believes it. @type {Set<string>} */
+  #unasked = new Set();
   #joined = false;
   #tries = 0; // attempts since the last stable connection
   #since = Infinity; // when the client joined
@@ -276,7 +278,7 @@ export class Room {
       this.#lastNode = nodes[first];
       this.#tries++;
       const then = await this.#connect([...nodes.slice(first), ...nodes.slice(0, first)]).catch((error) => // a token function may throw any value
-        this.#handleEnd({ code: error?.code === "banned" ? 4403 : codeOfStatus(error?.status), reason: error?.message ?? "Cannot get a token: " + error }));
+        this.#handleEnd({ code: codeOfError(error), reason: error?.message ?? "Cannot get a token: " + error }));
       if (Date.now() - this.#since > STABLE) this.#tries = 0;
       this.#since = Infinity;
       step = then === "now" ? 0 : 1;
@@ -346,10 +348,11 @@ export class Room {
       end: (why) => {
         if (trial && trial === this.#trial) return; // `#moveTo` notices
         this.#dropTrial();
+        const isDoubtful = this.#mayBeOtherCluster(connection, node, why.code);
         if (this.#next === connection) this.#next = undefined;
         if (this.#current === connection) this.#current = undefined;
         this.#refusing.add(node);
-        resolve(this.#handleEnd(why));
+        resolve(this.#handleEnd(isDoubtful ? { code: 1006, reason: why.reason } : why));
       },
       backlog: () => this.buffered,
     });
@@ -362,6 +365,25 @@ export class Room {
       token: encoder.encode(this.#token), version: encoder.encode(version),
       payload: Uint8Array.from(optional.map((text) => encoder.encode(text)).flatMap((field) => [field.length >> 8, field.length, ...field])),
     });
+  }
+
+  /**
+   * Reports whether a node may have rejected a rejoin only because its address has gone to another cluster. That is ruled out once the
+   * token has expired, or every node has rejected it.
+   * @param {Connection} connection @param {string} node @param {number} code
+   */
+  #mayBeOtherCluster(connection, node, code) {
+    if (!this.#joined || ![4002, 4401, 4502].includes(code)) return false;
+    if (connection !== this.#next) {
+      this.#unasked = new Set([node]); // it has served the session, so it can judge the next token too
+      return false;
+    }
+
+    this.#unasked.delete(node);
+    const hasExpired = claimsOf(this.#token).exp * 1000 < Date.now();
+    if (this.#unasked.size && !hasExpired) return true;
+    this.#unasked = new Set(this.#options.nodes); // for the next token
+    return false;
   }
 
   /** Moves the session to a nearer node. If anything goes wrong, the current connection simply continues. @param {string} node */
@@ -457,6 +479,7 @@ export class Room {
     this.#renew = false;
     this.#lastNode = node;
     this.#refusing.clear();
+    this.#unasked = new Set(this.#options.nodes);
     this.#seekNearer?.(connection, node);
     before?.leave();
     this.#forget(next - 1);

@@ -71,3 +71,13 @@ export const reconnect = (code) => {
  * @param {number} status
  */
 export const codeOfStatus = (status) => status === 401 ? 4002 : status === 429 || status === 503 ? 1013 : 1006;
+
+/**
+ * Maps the failure of a login or a token function to a close code.
+ * @param {any} error
+ */
+export function codeOfError(error) {
+  if (error?.code === "banned") return 4403;
+  if (error?.code === "login_disabled") return 4002;
+  return codeOfStatus(error?.status);
+}

@@ -32,7 +32,7 @@ async function renewToken(app, token) {
     return (await post(app, "renew", 5000, "{}", { Authorization: token })).token;
   } catch (error) {
     const failure = /** @type {{ code?: string, status?: number }} */ (error);
-    if (failure.code === "not_found" || failure.code === "login_disabled") failure.status = 401; // a retry cannot help
+    if (failure.code === "not_found") failure.status = 401; // a retry cannot help
     throw failure;
   }
 }

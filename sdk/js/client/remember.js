@@ -28,7 +28,7 @@ let lastChange = Promise.resolve();
  * @param {string} token
  * @returns {Record<string, any>}
  */
-function claimsOf(token) {
+export function claimsOf(token) {
   try {
     const text = atob(token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"));
     return { ...JSON.parse(decodeText(Uint8Array.from(text, (c) => c.charCodeAt(0)))) };
@@ -90,8 +90,9 @@ export const newUser = async ({ nickname, remember, ...app }) =>
 
 /**
  * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
- * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or the node refuses the renewal
- * for good. After a temporary failure it returns the saved token, but throws if that token has expired or is `old`.
+ * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or every node rejects the
+ * token. After a temporary failure it returns the saved token, but throws if that token has expired or is `old`. While the login method is
+ * off, it throws and keeps the user.
  * @param {App & Guest} options
  * @param {string} [old] a token that must be replaced
  * @returns {Promise<string>}
@@ -113,7 +114,7 @@ export const remembered = (options, old) => inTurn(async () => {
         // An older node has no route for renewal, and its tokens are not renewable. Such a login lasts as long as its token.
         const oldNode = code === "not_found" || code === "not_renewable" && !renewable;
         if ((oldNode || !code || status >= 429) && used < 1) return saved.token;
-        if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
+        if (!oldNode && code !== "not_renewable") throw error;
         saved.tokens = tokens.slice(0, 3);
       }
     }

@@ -32,7 +32,8 @@ export declare const inOrder: (nodes: (string | string[]) & {
 export declare function warnUnknown(name: string, options: object, known: string): boolean;
 /**
  * Posts to the first reachable node. While a node is silent, the next one gets the request too. A request with an idempotency key
- * waits instead, because only one node knows that key.
+ * waits instead, because only one node knows that key. A node that knows neither the app nor the token may belong to another cluster,
+ * so its rejection counts only if every node agrees.
  * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}

@@ -88,3 +88,8 @@ export declare const reconnect: (code: number) => Reconnect;
  * @param {number} status
  */
 export declare const codeOfStatus: (status: number) => 1006 | 1013 | 4002;
+/**
+ * Maps the failure of a login or a token function to a close code.
+ * @param {any} error
+ */
+export declare function codeOfError(error: any): 1006 | 1013 | 4002 | 4403;

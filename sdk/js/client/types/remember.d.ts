@@ -15,6 +15,12 @@ export type Saved = {
     tokens?: string[];
 };
 /**
+ * Returns the claims of a token without verifying it, or an empty object if it is malformed.
+ * @param {string} token
+ * @returns {Record<string, any>}
+ */
+export declare function claimsOf(token: string): Record<string, any>;
+/**
  * Returns the user ID in a token from `login` or from your own server, or "" if the token is malformed. It needs no connection and does
  * not verify the token, so a server must not trust the result.
  * @param {string} token
@@ -25,8 +31,9 @@ export declare const userOf: (token: string) => string;
 export declare const newUser: ({ nickname, remember, ...app }: App & Guest) => Promise<string>;
 /**
  * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
- * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or the node refuses the renewal
- * for good. After a temporary failure it returns the saved token, but throws if that token has expired or is `old`.
+ * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or every node rejects the
+ * token. After a temporary failure it returns the saved token, but throws if that token has expired or is `old`. While the login method is
+ * off, it throws and keeps the user.
  * @param {App & Guest} options
  * @param {string} [old] a token that must be replaced
  * @returns {Promise<string>}

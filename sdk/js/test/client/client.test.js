@@ -5,6 +5,7 @@ import { connect } from "../../client/client.js";
 import { codeOfStatus, reconnect } from "../../client/events.js";
 import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "../../codec.js";
 import { APP, FakeNode, join, text } from "../fake.js";
+import { until } from "../node.js";
 
 test("the Connect frame identifies the client and the room", async (t) => {
   const { room, first, events } = join(t, { version: "1.2" });
@@ -172,6 +173,55 @@ test("a rejected token is replaced once", async (t) => {
   socket = await third;
   await socket.refuse(4002, "Invalid token");
   assert.equal(room.status, "closed");
+});
+
+/** Joins at the first of two nodes, breaks that connection, and returns a function that awaits the next socket. */
+async function disconnected(t, options) {
+  const { node, room, first } = join(t, options);
+  const socket = await first;
+  await socket.join();
+  let count = 1;
+  socket.end(1006);
+  return { room, nextSocket: () => until(() => node.sockets[count]).finally(() => count++) };
+}
+
+for (const code of [4002, 4502]) {
+  test(`another cluster's ${code} neither ends the session nor replaces the guest`, async (t) => {
+    let logins = 0;
+    t.mock.method(globalThis, "fetch", async () => Response.json({ token: "guest " + ++logins }));
+    const { room, nextSocket } = await disconnected(t, { token: undefined });
+    await (await nextSocket()).refuse(code, "Unknown");
+    await (await nextSocket()).refuse(1012, "Restarting");
+    await (await nextSocket()).refuse(code, "Unknown");
+
+    const { token } = await (await nextSocket()).join();
+    assert.deepEqual([text(token), room.status], ["guest 1", "connected"]);
+  });
+}
+
+test("a rejoin ends once every node has rejected it, or one has rejected an expired token", async (t) => {
+  const expired = `head.${Buffer.from('{"exp":1}').toString("base64url")}.signature`;
+  for (const [token, rejections] of [["t", 2], [expired, 1]]) {
+    const { room, nextSocket } = await disconnected(t, { token });
+    for (let i = 0; i < rejections; i++) {
+      assert.equal(room.status, "reconnecting");
+      await (await nextSocket()).refuse(4002, "Invalid token");
+    }
+    assert.equal(room.status, "closed");
+  }
+});
+
+test("a guest whose login method is turned off does not come back as someone else", async (t) => {
+  let response = Response.json({ token: "t" });
+  t.mock.method(globalThis, "fetch", async () => response);
+  const { room, first, events } = join(t, { token: undefined });
+  const socket = await first;
+  await socket.join();
+
+  response = Response.json({ code: "login_disabled", message: "List the method" }, { status: 404 });
+  socket.end(4401);
+  await until(() => room.status === "closed");
+  assert.equal(events.at(-1)[2].reason, "List the method");
 });
 
 test("a final code closes the client with its reason", async (t) => {

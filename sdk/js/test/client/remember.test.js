@@ -123,7 +123,10 @@ test("only a refusal of the login creates a new user", async (t) => {
     "a node that is not ready": [() => refuse(503, "not_ready"), "user1", "error"],
     "a ban": [() => refuse(403, "banned"), "error", "error"],
     "an unknown token": [() => refuse(401, "not_renewable"), "user2", "user3"],
-    "a disabled login": [() => refuse(404, "login_disabled"), "user2", "user3"],
+    "a disabled login": [() => refuse(404, "login_disabled"), "error", "error"],
+    "another cluster answers first": [(url) => url.includes("one") && refuse(401, "not_renewable"), "user1", "user1"],
+    "a cluster without the app answers first": [(url) => url.includes("one") && refuse(404, "app_not_found"), "user1", "user1"],
+    "only another cluster answers": [(url) => url.includes("one") ? offline() : refuse(401, "not_renewable"), "user1", "error"],
     "no node has the route": [noRoute, "user1", "user2"],
     "one node has the route": [(url) => url.includes("one") && noRoute(), "user1", "user1"],
     "the node with the route may be down": [(url) => url.includes("one") ? offline() : noRoute(), "user1", "error"],
@@ -137,6 +140,16 @@ test("only a refusal of the login creates a new user", async (t) => {
     }
     assert.deepEqual(got, want, name);
   }
+});
+
+test("a guest is the same user again once the login method is back on", async (t) => {
+  const cluster = fakeCluster(t);
+  await userIn(await newPage());
+  cluster.renew = () => refuse(404, "login_disabled");
+  await assert.rejects(userIn(await newPage()), { code: "login_disabled" });
+
+  cluster.renew = () => {};
+  assert.deepEqual([await userIn(await newPage()), cluster.users], ["user1", 1]);
 });
 
 test("a guest who met a blank cluster is the same user again once it is restored", async (t) => {
