@@ -45,7 +45,10 @@ func TestBanFindsTheUserOfADisplayName(t *testing.T) {
 	a.stayIn(t, "def", "id-4", "id-2")
 
 	a.mustFail(t, `"id-2" (named "Bob") or "id-3"`, "users", "ban", "Bob", "--for=1h")
-	a.mustFail(t, "add --for 7d", "users", "ban", "ann")
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
+	if status := runCLI(t, term, "users", "ban", "ann"); status != exitUsage || !strings.Contains(term.err.String(), "add --for 7d") {
+		t.Errorf("without a duration: status %d, %s", status, term.err.String())
+	}
 	a.mustFail(t, `may mean "id-1"`, "users", "delete", "Ann", "--yes")
 	a.mustFail(t, `may mean "id-1"`, "users", "export", "Ann")
 	if out := a.mustRun(t, "", "users", "ban", "ann", "--for=forever"); !strings.Contains(out, "id-1") {

@@ -155,6 +155,7 @@ func startEcho(t *testing.T, a *testNode) {
 	attached := make(chan struct{}, 8)
 	b, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{a.ports.Tunnel[0]}, Secret: server.DevSecret, BackendName: "store-1", Plain: true,
+		Login:      &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}, Nickname: &sdk.NicknameLogin{}},
 		OnAttached: func(string) { attached <- struct{}{} },
 	}, sdk.Handlers{
 		Message: func(_ *sdk.Room, from *sdk.Session, data []byte) { _ = from.Send(append([]byte("echo "), data...)) },

@@ -27,6 +27,18 @@ func NewApp(name string) App {
 // DevApp is the app that the examples use by default.
 var DevApp = App{"dev", "dev-secret", wire.AppIDOf("dev-secret").String()}
 
+// Guests lists the guest logins, as every backend of the harness does.
+var Guests = &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}, Nickname: &sdk.NicknameLogin{}}
+
+// CreateWithGuests creates the app and allows guests, for a test whose backend is an agent or lists no login.
+func (a App) CreateWithGuests(t *testing.T, n *Node) {
+	t.Helper()
+	login, err := json.Marshal(Guests)
+	Check(t, err)
+	_, err = n.AdminAPI().CreateApp(t.Context(), admin.CreateAppRequest{Secret: a.Secret, Settings: admin.Settings{PinnedLogin: login}})
+	Check(t, err)
+}
+
 // IssueToken issues a token for a user through the admin API.
 func (a App) IssueToken(t *testing.T, n *Node, user string) string {
 	t.Helper()
@@ -35,14 +47,20 @@ func (a App) IssueToken(t *testing.T, n *Node, user string) string {
 	return token.Token
 }
 
-// Login logs a user in through the public API, anonymously if nickname is empty.
+// Login logs a user in through the public API, anonymously if nickname is empty. It waits for the node to learn of the backend
+// that lists the method.
 func (a App) Login(t *testing.T, n *Node, nickname string) (token, user string) {
 	t.Helper()
 	provider := "nickname"
 	if nickname == "" {
 		provider = "anonymous"
 	}
-	token, err := n.API(a).Login(t.Context(), provider, sdk.Credentials{Nickname: nickname})
+	var err error
+	Poll(Timeout, func() bool {
+		token, err = n.API(a).Login(t.Context(), provider, sdk.Credentials{Nickname: nickname})
+		rejection, isRejected := errors.AsType[*sdk.APIError](err)
+		return !isRejected || rejection.Code != "login_disabled"
+	})
 	Check(t, err)
 	return token, UserIDFromToken(t, token)
 }

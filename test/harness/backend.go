@@ -124,7 +124,7 @@ func (b Backend) handle(room, user string, data []byte, send func([]byte) error,
 func (b Backend) runNative() error {
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: b.Addrs, Secret: sdk.Secret(b.App.Secret), BackendName: b.Name, Region: b.Region, Plain: true,
-		Login:      &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}, Nickname: &sdk.NicknameLogin{}},
+		Login:      Guests,
 		Log:        b.sys.Log(),
 		OnAttached: func(addr string) { b.emit(Event{Op: "attached", Addr: addr}) },
 		OnDetached: func(err error) { b.emit(Event{Op: "detached", Text: fmt.Sprint(err)}) },

@@ -32,6 +32,7 @@ func (a App) StartVersionedBackend(t *testing.T, version string, handlers sdk.Ha
 	b := new(SDKBackend)
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: addrs, InOrder: true, Plain: true, Secret: sdk.Secret(a.Secret), Version: version, OnAttached: b.Attached.Add, NoStore: true,
+		Login: Guests,
 	}, handlers)
 	Check(t, err)
 	b.Stop = Go(t, func(ctx context.Context) {

@@ -45,6 +45,7 @@ func TestClientsRecoverBehindProxies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			node, app, serverIP := harness.NewServe(t, behindProxy...).Start(), harness.NewApp(name), harness.NewIP()
+			app.CreateWithGuests(t, node)
 			server := startReplyServer(t, serverIP)
 			secretFile := filepath.Join(t.TempDir(), "app.secret")
 			harness.Check(t, os.WriteFile(secretFile, []byte(app.Secret), 0o600))

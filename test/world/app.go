@@ -50,7 +50,8 @@ func (w *World) NewApp(ctx context.Context) (*App, error) {
 	if err := os.Mkdir(a.Store, 0o700); err != nil {
 		return nil, err
 	}
-	_, err := w.FRA.Node.Admin.CreateApp(ctx, admin.CreateAppRequest{Secret: secret})
+	guests := admin.Settings{PinnedLogin: json.RawMessage(`{"anonymous":true,"nickname":true}`)}
+	_, err := w.FRA.Node.Admin.CreateApp(ctx, admin.CreateAppRequest{Secret: secret, Settings: guests})
 	if err != nil {
 		return nil, err
 	}

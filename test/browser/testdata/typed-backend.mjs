@@ -67,4 +67,4 @@ const plain = {
   },
 };
 
-serve({ story: Story, match: Match, arena: Arena, plain }, { inspect: process.argv[2] === "inspect" });
+serve({ story: Story, match: Match, arena: Arena, plain }, { login: { anonymous: true, nickname: true }, inspect: process.argv[2] === "inspect" });

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/formats"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// logInAsGuest returns a new guest's token, or "" if the app does not allow anonymous logins.
+func (a *testNode) logInAsGuest(t *testing.T, app string) string {
+	t.Helper()
+	_, body := postJSON(t, "http://"+a.ports.Client[0]+"/"+app+"/login/anonymous", "")
+	var response struct{ Token, Code string }
+	testenv.Check(t, json.Unmarshal([]byte(body), &response))
+	if response.Token == "" && response.Code != "login_disabled" {
+		t.Fatalf("login: %s", body)
+	}
+	return response.Token
+}
+
+func TestServeAdmitsGuestsOnlyWhileTheyAreListed(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--backend-wait", "10ms")
+	app := strings.Fields(a.mustRun(t, "", "apps", "create", "game"))[1]
+	list := func(login string) {
+		a.mustRun(t, "", "apps", "set", "game", "--login", writeFile(t, "login.json", login, 0o600))
+	}
+	request := func(token string) (status int, body string) {
+		resp, err := httpClient.Get("http://" + a.ports.Client[0] + "/room/lobby/?token=" + token)
+		testenv.Check(t, err)
+		defer func() { _ = resp.Body.Close() }()
+		text, _ := io.ReadAll(resp.Body)
+		return resp.StatusCode, string(text)
+	}
+	if a.logInAsGuest(t, app) != "" {
+		t.Error("a new app allows guests")
+	}
+
+	list(`{"anonymous": true}`)
+	guest := a.logInAsGuest(t, app)
+	list(`{"anonymous": false}`)
+	if status, body := request(guest); status != http.StatusUnauthorized || !strings.Contains(body, "--login") {
+		t.Errorf("while guests are off: %d %s", status, body)
+	}
+
+	// The app has no backend, so an admitted request gets 503.
+	operator := strings.TrimSpace(a.mustRun(t, "", "token", "--app", "game"))
+	if status, body := request(operator); status != http.StatusServiceUnavailable {
+		t.Errorf("an operator's token: %d %s", status, body)
+	}
+	list(`{"anonymous": true}`)
+	if status, body := request(guest); status != http.StatusServiceUnavailable {
+		t.Errorf("once guests are on again: %d %s", status, body)
+	}
+}
+
+func TestAppsOfEveryReleaseKeepTheirGuests(t *testing.T) {
+	t.Parallel()
+	listsNoLogin := wire.AppIDOf(formats.Secret("quiet")).String()
+	for _, release := range formats.Releases {
+		t.Run(release.Commit, func(t *testing.T) {
+			t.Parallel()
+			f := formats.Unpack(t, release.Commit)
+			n := startReleased(t, f, f.Path("data"))
+			created := strings.Fields(n.mustRun(t, "", "apps", "create", "newcomer"))[1]
+			n.stop(t)
+
+			n = startReleased(t, f, f.Path("data"))
+			if n.logInAsGuest(t, listsNoLogin) == "" {
+				t.Error("the release's app has lost its guests")
+			}
+			if n.logInAsGuest(t, created) != "" {
+				t.Error("an app that was created after the upgrade allows guests")
+			}
+		})
+	}
+}
