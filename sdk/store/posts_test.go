@@ -35,6 +35,11 @@ var (
 			Content: []byte("hi"), Failed: []Message{{User: "ann", Seq: 2}}, Connected: []Player{{1}},
 			Outbox: Outbox{LastCounter: 10, Posts: []Post{postTo("top", 7, 9, ""), inRegion("são paulo", postTo("match:1", 7, 10, "hi"))}},
 		}},
+		"dead letter": {kind: kindState, epoch: 7, previous: 3, state: State{Content: []byte("hi"), Outbox: Outbox{
+			LastCounter: 9, Name: "bag:ann", DeadLetters: []wire.DeadLetter{
+				{Number: 8, Time: 1800000000000, Target: "bag:bob", Region: "syd", Reason: "refused", Detail: "full", Data: []byte("sword")},
+			},
+		}}},
 		"all sent": {kind: kindState, epoch: 7, previous: 3, state: State{Content: []byte("hi"), Outbox: Outbox{LastCounter: 9}}},
 	}
 )

@@ -74,6 +74,18 @@ test("a record has the regions of its posts, and drops those that an older SDK h
   assert.deepEqual([again.outbox, again.failed], [state.outbox, [spoofed]]);
 });
 
+test("a record has its dead letters, and leaves an invalid one among the failed messages", () => {
+  const { state } = decodeRecord(RECORDS["dead letter"], "room-2");
+  const letter = { number: 8, time: START, target: "bag:bob", region: "syd", reason: "refused", detail: "full", data: Buffer.from("sword") };
+  assert.deepEqual([state.outbox.deadLetters, state.failed], [[letter], []]);
+
+  const client = Buffer.from("post dead letter").toString("hex");
+  const failed = ["{", "null", '{"number":1,"target":"a"}'].map((text) => ({ client: client + text, seq: 0 }));
+  failed.push({ client: `${client}{"number":1,"target":"a","data":""}`, seq: 1 }); // a client's own message
+  const again = decodeRecord(encodeRecord(2, 7n, 3, { ...state, failed }), "room-2").state;
+  assert.deepEqual([again.outbox, again.failed], [state.outbox, failed]);
+});
+
 test("post and checkPosts reject a malformed region", async (t) => {
   const room = await startSender(new World(t)).join();
   for (const [region, error] of [[7, /must be a string/], [{}, /must be a string/], ["r".repeat(65), /got 65/], ["a\nb", /printable/]]) {
