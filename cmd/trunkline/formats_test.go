@@ -53,6 +53,7 @@ func TestDataDirectoryOfEveryReleaseOpens(t *testing.T) {
 			for _, token := range f.Tokens {
 				n.checkLogin(t, token)
 			}
+			n.checkGuestsRemain(t)
 			n.checkTokens(t)
 		})
 	}
@@ -177,6 +178,15 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 	hook, err := n.api.Webhook(t.Context(), wire.AppIDOf(formats.Secret("quiet")).String())
 	if err != nil || hook.Origin != "https://hooks.example.invalid" || !slices.Equal(hook.Kinds, []string{"joined", "left"}) {
 		t.Errorf("webhook %+v, %v", hook, err)
+	}
+}
+
+// checkGuestsRemain logs in to an app that lists no login method, which meant guests up to 0.8.0.
+func (n releasedNode) checkGuestsRemain(t *testing.T) {
+	t.Helper()
+	api := sdk.API{URL: "http://" + n.ports.Client[0], App: wire.AppIDOf(formats.Secret("quiet")).String(), HTTPClient: httpClient}
+	if _, err := api.LoginAnonymous(t.Context()); err != nil {
+		t.Errorf("a guest cannot log in: %v", err)
 	}
 }
 
