@@ -24,6 +24,7 @@ async function useFile(bucket, folder = "room-1") {
 
 export async function namesDirectly(url, table) {
   for (const pool of [newPool(url), newPool(url, { pipeline: true }), openPostgresPool(pg, url, OPTIONS)]) {
+    await pool.query("DO $$ BEGIN END $$"); // loading PL/pgSQL adds its settings to the list
     const settings = async () => (await pool.query("SELECT name, setting FROM pg_settings")).rows, before = await settings();
     const bucket = postgresBucket(pool, { table });
     for (let i = 0; i < PLAN_LIFETIME; i++) await useFile(bucket);
