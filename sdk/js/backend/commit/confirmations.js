@@ -1,14 +1,19 @@
+import { DeadlockCheck } from "../room/deadlock.js";
 /** @import { RoomState } from "../room/room.js" */
+
+const DEADLOCK = "committed: the commit starts only after this handler has returned; call room.committed().then(...) instead of awaiting it";
 
 /** The pending calls of `room.committed`. Each hurries a commit, and resolves with whether the store has the room's changes. */
 export class Confirmations {
   #room;
   /** The calls' resolvers, or undefined after the room's last commit. @type {Set<(isStored: boolean) => void> | undefined} */
   #open = new Set();
+  #deadlocks;
 
   /** @param {RoomState} room */
   constructor(room) {
     this.#room = room;
+    this.#deadlocks = new DeadlockCheck(room, DEADLOCK);
   }
 
   /** @returns {Promise<boolean>} */
@@ -17,7 +22,7 @@ export class Confirmations {
     if (!stored) throw new Error("committed: the backend has no store; set the option store");
     if (!commits || !this.#open) return Promise.resolve(false); // a rollout's copy of a room never commits
 
-    return new Promise((resolve) => {
+    return this.#deadlocks.wait((resolve) => {
       this.#open?.add(resolve);
       commits.hurry();
       commits.after((saved) => {

@@ -1,4 +1,3 @@
-/** @import { RoomState } from "../room/room.js" */
 import type { RoomState } from "../room/room.js";
 /** The pending calls of `room.committed`. Each hurries a commit, and resolves with whether the store has the room's changes. */
 export declare class Confirmations {
