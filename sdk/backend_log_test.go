@@ -144,6 +144,7 @@ func TestPanicIsPrintedAndHarmsNoOtherRoom(t *testing.T) {
 			}
 			j.record("message %s", data)
 		}
+		h.Error = func(*Room, Failure) Recovery { return Reload }
 		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
 		a := c.nextTunnel(t)
 		broken, other := a.Downlink(1, 1), a.Downlink(2, 1)
@@ -240,7 +241,8 @@ func TestPanicInJoinClosesTheSession(t *testing.T) {
 		logs := captureLog(t)
 		c := newTunnelNode(t)
 		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{
-			Join: func(*Room, *Session) error { panic("out of luck") },
+			Join:  func(*Room, *Session) error { panic("out of luck") },
+			Error: func(*Room, Failure) Recovery { return Reload },
 		})
 		a := c.nextTunnel(t)
 		a.Downlink(1, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})

@@ -39,7 +39,8 @@ type Failure struct {
 type Recovery int
 
 const (
-	// Reload has the same effect as a nil Handlers.Error: the backend logs the failure, drops the uncommitted changes, and gives up the room.
+	// Reload makes the backend log the failure, drop the uncommitted changes, and give up the room. A nil Handlers.Error does the same,
+	// except in a backend without a Store, where a failure for a session only closes that session.
 	Reload Recovery = iota
 	// Continue keeps what the handler has changed, and counts its event as handled. A message is acknowledged, a request gets 500
 	// and its key is remembered, an alarm is spent, and a session whose Join has failed is closed. The backend logs the failure,
@@ -140,7 +141,7 @@ func (fl *failures) callWithoutRecovery(handler wire.Handler, run func() error) 
 }
 
 // ask adds a failure to the backend's failureLog, calls Handlers.Error, and returns its decision on whether the room goes on. It returns
-// Reload if that handler is nil or panics, if the failure is excused by an interrupted Fetch, or if the room ends first. Before the call
+// Reload if that handler panics, if the failure is excused by an interrupted Fetch, or if the room ends first. Before the call
 // it waits for the lease, without worker.awaitLease, which could commit the failed handler's partial changes.
 func (fl *failures) ask(f Failure) Recovery {
 	if fl.handlers().Error == nil || fl.stored != nil { // without a store, a reload loses the room's state, so Error still decides
@@ -149,8 +150,11 @@ func (fl *failures) ask(f Failure) Recovery {
 	if !fl.excuse.granted {
 		fl.logFailure(handlerNumber(f.Handler))
 	}
-	if fl.handlers().Error == nil || fl.excuse.granted {
+	if fl.excuse.granted {
 		return Reload
+	}
+	if fl.handlers().Error == nil {
+		return fl.recoverByDefault(f)
 	}
 
 	hasLease := fl.b.lease.Wait(fl.life.ctx.Done())
@@ -169,6 +173,23 @@ func (fl *failures) ask(f Failure) Recovery {
 		p.log(fl.roomEnv, "Error")
 	}
 	return recovery
+}
+
+// recoverByDefault stands in for Handlers.Error. Without a store, a reload would let one player erase the room for everyone, so a failure
+// for a session only closes that session.
+func (fl *failures) recoverByDefault(f Failure) Recovery {
+	if fl.stored != nil || f.Session == nil {
+		return Reload
+	}
+
+	failed := handlerNumber(f.Handler)
+	if failed == wire.HandlerMessage {
+		f.Session.delayClose()
+	}
+	if failed != wire.HandlerJoin { // a failed join has a close code of its own
+		_ = f.Session.Close(wire.CodePolicy, "the room's handler has failed; see the backend's log") // fails only if the session has ended
+	}
+	return Continue
 }
 
 // report asks Handlers.Error about a failure, and returns whether the room goes on. If it does, report counts the error in fl.activity,

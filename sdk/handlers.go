@@ -8,13 +8,13 @@ import "net/http"
 // Messages that a handler sends are buffered for up to a millisecond. Call [Room.Flush] to write them immediately.
 //
 // If a handler panics, the backend logs the stack trace and gives up the room, unless Error lets it go on. Other rooms
-// are unaffected.
+// are unaffected. Without a Store, a panic for a session closes only that session, unless Error decides otherwise.
 type Handlers struct {
 	// NewRoom initializes a new room. It receives the creator's user ID and the data of the create request. data is only
 	// valid during the call. If NewRoom returns an error, the room is offered to another backend.
 	NewRoom func(r *Room, user string, data []byte) error
 	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
-	// to a room that was never created, such as "lobby". If [Room.Saved] is empty, an error means that the room does
+	// to a name that has no room yet, such as "lobby". If [Room.Saved] is empty, an error means that the room does
 	// not exist, and its clients are disconnected with code 4000. If the room has saved state, another backend tries it first, and
 	// the code is 1011. The same follows a panic, a timeout, a network or system error, or an SQL database's outage. Return a
 	// *CloseError to choose the code. Only a *CloseError refuses the room's posts too.

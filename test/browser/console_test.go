@@ -120,7 +120,10 @@ func testAlarmOfARoom(t *testing.T, browser *harness.Browser) {
 
 func testFailedHandlerAndGoneBackend(t *testing.T, browser *harness.Browser) {
 	node, app := harness.NewLocalDev(t).Start(), harness.DevApp
-	backend := app.StartBackend(t, sdk.Handlers{Message: func(*sdk.Room, *sdk.Session, []byte) { panic("secret-move") }}, node.Tunnel)
+	backend := app.StartBackend(t, sdk.Handlers{
+		Message: func(*sdk.Room, *sdk.Session, []byte) { panic("secret-move") },
+		Error:   func(*sdk.Room, sdk.Failure) sdk.Recovery { return sdk.Reload },
+	}, node.Tunnel)
 	client := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "duel", Token: app.IssueToken(t, node, "ann")})
 	client.SendText(t, "secret-move")
 

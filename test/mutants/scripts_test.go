@@ -20,7 +20,7 @@ var scriptMutants = []mutant{
 	{"no other handlers get a stored kind", "room/kinds.js", "stored && !declared", "false", "", "kinds/.*lacks"},
 	{"no post is committed before its pin", "commit/commits.js", "hasNewAlarm || outbox?.posts.length", "hasNewAlarm", "", "posting/no_post_is"},
 	{"a post waits for the lease", "posts/sender.js", "if (!lease.held)", "if (false)", "", "posting/a_post_waits"},
-	{"the next batch waits for a failure's commit", "posts/failures.js", "room.commits?.after((saved) => saved && done(true));", "done(true);", "", "posting/later_posts"},
+	{"the next batch waits for a failure's commit", "posts/failures.js", "room.commits?.after((saved) => saved && done());", "done();", "", "posting/later_posts"},
 	{"a room with posts keeps its reminder", "room/reminder.js", "posts.rest.due", "Infinity", "", "posting/a_released_room"},
 	{"a tombstone's posts pass from seal to seal", "store/store.js", "...outbox && { outbox }, ", "", "", "posting/.*outlast_backends"},
 	{"another's senders fence a first commit", "commit/room-writer.js", " && !state.senders", "", "", "posts/a_first_commit"},
@@ -38,7 +38,7 @@ var scriptMutants = []mutant{
 	{"saveEvery stalls no sender", "commit/schedule.js", "unsaved >= MAX_UNSAVED", "false", "", "commits/.*sent_much"},
 	{"a stop commits before its tunnel closes", "router.js", "room.commits?.saveWithRetries()", "false", "", "commits/a_stop"},
 	{"a deletion waits for its files", "commit/room-writer.js", "await this.cleaner.drain();", "", "", "commits/a_deleted_room"},
-	{"the handler error waits for the lease", "room/failures.js", " || await room.awaitLease() === \"gone\" || !lease.held", "", "", "errors/.*waits_for_the_lease"},
+	{"the handler error waits for the lease", "room/failures.js", "await room.awaitLease() === \"gone\" || !lease.held", "false", "", "errors/.*waits_for_the_lease"},
 	{"a player is expected until the join", "sessions/rejoins.js", "new Set(this.#missing)", "new Set()", "", "presence/.*second_crash"},
 
 	{"a confirmation waits for its commit", "commit/confirmations.js", "commits.after((saved) => {", "((finish) => finish(true))((saved) => {", "", "confirmations/.*follows_the_write"},

@@ -84,6 +84,7 @@ func TestEveryNodeNamesAFailedHandlerAndAGoneBackend(t *testing.T) {
 			return nil
 		},
 		Message: func(*sdk.Room, *sdk.Session, []byte) { panic("secret-move") },
+		Error:   func(*sdk.Room, sdk.Failure) sdk.Recovery { return sdk.Reload },
 	}, owner.Tunnel)
 	join := func(room string) *harness.Client {
 		return app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + edge.Client}, Room: room, Token: app.IssueToken(t, edge, "ann")})

@@ -91,9 +91,15 @@ export class Failures {
 
   /** @template T @param {Handler} handler @param {T} result */
   #endStreakOnSuccess(handler, result) {
-    if (isPromise(result)) result.then(() => this.streaks.succeeded(handler), () => {}); // the caller handles the rejection
-    else this.streaks.succeeded(handler);
-    return result;
+    if (!isPromise(result)) {
+      this.streaks.succeeded(handler);
+      return result;
+    }
+    // A second reaction to the promise would end the async stack trace that DeadlockCheck reads.
+    return /** @type {T} */ (result.then((value) => {
+      this.streaks.succeeded(handler);
+      return value;
+    }));
   }
 
   /** Counts an exception after which the room keeps running. @param {Failure["handler"]} handler @param {unknown} error */
@@ -192,7 +198,7 @@ export class Failures {
    * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
    */
   async recover(handler, error, session) {
-    if (this.#room.handlers.error) {
+    if (this.#room.handlers.error || this.#sparesRoom(session)) {
       const goesOn = await this.report(handler, error, session);
       if (goesOn) return true;
     }
@@ -222,17 +228,31 @@ export class Failures {
   async #ask(handler, error, session) {
     const room = this.#room, { handlers } = room, { lease } = this.#router;
     if (this.#interrupted) return false;
-    if (!handlers.error || await room.awaitLease() === "gone" || !lease.held) return false;
+    if (!handlers.error) return this.#recoverByDefault(session);
+    if (await room.awaitLease() === "gone" || !lease.held) return false;
 
     try {
       const source = this.functions.sourceOf(error), failure = { handler, session, ...source && { function: source } };
       const answer = await this.call("error", () => handlers.error?.(room.api, error, failure));
       if (answer === "continue") return true;
-      if (answer !== undefined && answer !== "reload") warnOnce('trunkline: the handler error must return "continue", "reload" or nothing');
+      if (answer === "reload") return false;
+      if (answer !== undefined) warnOnce('trunkline: the handler error must return "continue", "reload" or nothing');
     } catch (second) {
       this.log("error", second);
     }
-    return false;
+    return this.#recoverByDefault(session);
+  }
+
+  /** Without a store, a reload would let one player erase the room for everyone. @param {Session} [session] whose handler has failed */
+  #sparesRoom(session) {
+    return Boolean(session) && !this.#room.stored;
+  }
+
+  /** Stands in for a decision of the handler `error`, and reports whether the room goes on. @param {Session} [session] */
+  #recoverByDefault(session) {
+    if (!session || !this.#sparesRoom(session)) return false;
+    this.#room.sessions.closeAfterException(session);
+    return true;
   }
 
   /**

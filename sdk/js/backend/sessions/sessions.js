@@ -12,10 +12,11 @@ import { Channel, SessionState } from "./session.js";
 
 /**
  * The session whose message has thrown, and a close that was requested meanwhile. The close waits, so that the sender first gets its
- * acknowledgement.
- * @typedef {{ session: SessionState, close?: CloseError }} FailedMessage
+ * acknowledgement. `isUnhandled` means that the room goes on, although no handler has declared the message handled.
+ * @typedef {{ session: SessionState, close?: CloseError, isUnhandled?: boolean }} FailedMessage
  */
 
+const POLICY = 1008;
 /** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining or sending a message. */
 const BACKLOG = 1024;
 const MAX_UNRELIABLE_BYTES = 64 << 10;
@@ -298,11 +299,17 @@ export class RoomSessions {
     const goesOn = await failures.recover("message", error, session.api);
     this.#failure = undefined;
 
-    if (seq && !goesOn && !failures.excused) {
+    if (seq && (!goesOn || failure.isUnhandled) && !failures.excused) {
       session.reportLost(seq);
       stored?.recordFailure(session, seq);
     }
     return failure.close;
+  }
+
+  /** Closes a session whose handler has thrown, in a room that goes on without a decision of the handler `error`. @param {Session} api */
+  closeAfterException(api) {
+    if (this.#failure) this.#failure.isUnhandled = true;
+    api.close(POLICY, "the room's handler has failed; see the backend's log");
   }
 
   /**

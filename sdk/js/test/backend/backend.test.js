@@ -88,6 +88,7 @@ test("an exception is logged with its stack, and reloads only its room", async (
       if (String(message) === "bad") throw new Error("a bug");
       session.send(message);
     },
+    error: () => "reload",
   });
   const other = app.connect("other");
   await roundTrip(other, "before");

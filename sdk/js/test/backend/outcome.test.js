@@ -14,20 +14,36 @@ function directory() {
   return path;
 }
 
-for (const stored of [false, true]) {
-  test(`a client learns which message has made the handler throw, ${stored ? "with" : "without"} a store`, async (t) => {
-    const app = new App(t, node), lost = [];
-    app.serve({
-      message: (_, session, data) => session.send(String(JSON.parse(data))),
-      save: () => "",
-    }, { store: stored ? directoryBucket(directory()) : undefined });
-    const client = app.connect("lobby");
-    client.on("lost", (range) => lost.push(range));
-    for (const message of ["1", "not json", "3"]) client.send(message);
-    await until(() => client.received.includes("3") && !client.buffered);
-    assert.deepEqual(lost, [{ from: 2, to: 2 }]);
+test("a client learns which message has made the handler throw", async (t) => {
+  const app = new App(t, node), lost = [];
+  app.serve({
+    message: (_, session, data) => session.send(String(JSON.parse(data))),
+    save: () => "",
+  }, { store: directoryBucket(directory()) });
+  const client = app.connect("lobby");
+  client.on("lost", (range) => lost.push(range));
+  for (const message of ["1", "not json", "3"]) client.send(message);
+  await until(() => client.received.includes("3") && !client.buffered);
+  assert.deepEqual(lost, [{ from: 2, to: 2 }]);
+});
+
+test("without a store, it learns that too, and is closed instead of the room, unless the handler error decides", async (t) => {
+  const app = new App(t, node), lost = [];
+  app.serve({
+    load: (room) => room.data = 0,
+    message: (room, session, data) => session.send(String(room.data += JSON.parse(data))),
+    error() {}, // as if it only reported to an error tracker
   });
-}
+  const client = app.connect("lobby");
+  client.on("lost", (range) => lost.push(range));
+  for (const message of ["1", "not json"]) client.send(message);
+  await until(() => client.why);
+  assert.deepEqual([client.why.code, lost], [1008, [{ from: 2, to: 2 }]]);
+
+  const other = app.connect("lobby");
+  other.send("2");
+  assert.equal(await until(() => other.received[0]), "3");
+});
 
 test("a create that its caller gives up during the first commit leaves no content and no alarm", async (t) => {
   const app = new App(t, node), path = directory(), bucket = directoryBucket(path), caller = new AbortController();

@@ -8,6 +8,7 @@ import type { Router } from "../router.js";
 export type FailedMessage = {
     session: SessionState;
     close?: CloseError;
+    isUnhandled?: boolean;
 };
 /** The sessions of one room. It turns their frames into tasks that call the room's handlers, and sends the room's broadcasts. */
 export declare class RoomSessions {
@@ -38,6 +39,8 @@ export declare class RoomSessions {
      * @param {Channel} channel @param {Required<Frame>} frame
      */
     receive(channel: Channel, frame: Required<Frame>): void;
+    /** Closes a session whose handler has thrown, in a room that goes on without a decision of the handler `error`. @param {Session} api */
+    closeAfterException(api: Session): void;
     /**
      * Marks a client's message `seq` as awaited, so that the room commits it without waiting for `saveEvery` as soon as it is handled.
      * @param {SessionState} session @param {number} seq
