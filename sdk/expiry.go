@@ -21,7 +21,6 @@ type expiry struct {
 	releaseAfter time.Duration // from BackendConfig, or 0; never changes
 	unwanted     atomic.Bool   // the room has accepted no one
 	stays        atomic.Bool   // an unwanted room stays for its idle time, because a caller with a token has loaded it
-	hasRejected  atomic.Bool   // the room has rejected a caller with a token while Room.mayBlockKind held
 
 	// These fields measure the room's idle time. Room.mu guards them, so the callers of the methods that use them must hold it.
 	timer    *time.Timer // for the next check; nil if the room's release is up to the application

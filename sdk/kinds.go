@@ -23,7 +23,7 @@ const (
 	maxQuotedKind = 32
 )
 
-var errNoName = errors.New("the room's kind depends on its name, which is unknown")
+var errNoName = errors.New("the room needs its name, which is unknown")
 
 // Kind returns the room's key in Handlers.Kinds, or "" if the room uses the handlers outside Kinds.
 func (r *Room) Kind() string { return cmp.Or(r.kind.Load(), unselected).name }
@@ -177,7 +177,7 @@ func (r *Room) selectKind(loading bool, stored string, data []byte) (rest []byte
 
 // checkNameless gives a room that is loaded without a name its first caller's name, if that selects the room's kind k. It returns an error
 // if the caller has a name but the room has no handlers (k is nil) and no stored kind, or if the room is deleted and its ID does not
-// select k. Otherwise the room stays nameless.
+// select k, or if the ID is unknown. Otherwise the room stays nameless.
 func (r *Room) checkNameless(k *kind, stored string) error {
 	offered := r.name.firstOffer()
 	isDeleted := r.stored != nil && r.stored.HasFolder() && !r.deletion.wasStored
@@ -189,6 +189,8 @@ func (r *Room) checkNameless(k *kind, stored string) error {
 		return &CloseError{Code: wire.CodeRoomNotFound, Reason: errUnclaimed.Reason} // the node repeats the reason of this code only
 	case isDeleted && (k == nil || k != r.b.kinds.forName(r.id.String())): // other handlers must not inherit the unsent posts of a created room
 		return errDeleted
+	case offered == "" && k != nil && r.isUnknownID():
+		return errUnknownID
 	}
 	return nil
 }
@@ -211,11 +213,12 @@ func (r *Room) findCreatedKind(data []byte) (k *kind, rest []byte, err error) {
 	return k, rest, err
 }
 
-// awaitName waits for a caller to supply the name of a room that a move has loaded, if the room is not stored and its kind depends on the
-// name. It returns errNoName if nobody comes within nameWait, or the room leaves.
+// awaitName waits for a caller to supply the name of a room that a move has loaded, if the room is not stored and needs its name to
+// select its kind or to open. It returns errNoName if nobody comes within nameWait, or the room leaves.
 func (r *Room) awaitName() error {
 	declared := r.b.kinds.declared
-	lacksName := r.life.loader == byMove && len(declared) > 0 && !r.deletion.wasStored && declared[r.id.String()] == nil
+	lacksKind := len(declared) > 0 && !r.deletion.wasStored && declared[r.id.String()] == nil
+	lacksName := r.life.loader == byMove && (lacksKind || r.isUnknownID())
 	for deadline := time.Now().Add(nameWait); lacksName && !r.hasCaller(); time.Sleep(arrivalCheck) {
 		if time.Now().After(deadline) || r.life.ctx.Err() != nil {
 			return errNoName

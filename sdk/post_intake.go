@@ -25,11 +25,7 @@ func (s *postSender) add(post OutgoingPost) error {
 
 	s.outbox.Add(s.epoch, post.Target, post.Data, post.Region)
 	if s.life.phase == phaseActive && s.expiry.unwanted.Load() && s.expiry.stays.Load() {
-		if !s.room.mayHaveOtherKind() {
-			s.expiry.markWanted() // only a stored room sends posts, and no later caller may come to store this one
-		} else if s.expiry.hasRejected.Load() {
-			s.warnOfHeldPosts()
-		}
+		s.expiry.markWanted() // only a stored room sends posts, and no later caller may come to store this one
 	}
 	s.scheduleUpdate()
 	return nil
@@ -85,9 +81,4 @@ func (s *postSender) checkOutbox(count, size int) error {
 		return ErrBacklog
 	}
 	return nil
-}
-
-func (s *postSender) warnOfHeldPosts() {
-	s.b.warnings.Warn("a new room rejected a caller that used its ID; its posts are dropped unless it accepts a caller. "+
-		"Use a room name that is not a valid ID", s.logArgs()...)
 }

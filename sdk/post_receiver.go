@@ -19,7 +19,6 @@ const targetRest = 4 * time.Second
 // receivingRoom has the methods of Room that a postReceiver calls: to run Handlers.Post, to release the room if that fails, and to decide
 // whether the mere arrival of a post marks the room as wanted.
 type receivingRoom interface {
-	mayBlockKind() bool
 	callPost(Post) error
 	releaseAfterPanic(wire.Handler)
 }
@@ -205,9 +204,7 @@ func (p *postReceiver) expect(b *incomingBatch, post *wire.BatchedPost) {
 }
 
 func (p *postReceiver) callHandler(b *incomingBatch, post *wire.BatchedPost) (finished bool) {
-	if !p.room.mayBlockKind() {
-		p.requests.expiry.markWanted()
-	}
+	p.requests.expiry.markWanted()
 
 	err := p.runHandler(Post{From: b.Name, Kind: b.sender.Kind, Data: post.Data})
 	refusal, isRefusal := errors.AsType[*CloseError](err)

@@ -32,7 +32,6 @@ type postingRoom interface {
 	callPostFailed(PostFailure)
 	releaseAfterPanic(wire.Handler)
 	hasCaller() bool
-	mayHaveOtherKind() bool
 }
 
 // postSender keeps a room's unsent posts, sends the committed ones, and tells the room of those that fail. It never blocks an active room.

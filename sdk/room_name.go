@@ -11,8 +11,11 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's
-// name only if that name selects the handlers that the room already has. sdk/js/backend/room/name.js is its twin.
+// This file decides under which name a room runs. Anyone can compute the ID of a name, and a caller by ID must not get past the handlers
+// that the name selects, or their checks of it. With a store, an ID therefore opens only a stored room. Without one, nothing shows which
+// rooms were created, so a room that was opened by its ID starts over when its name arrives. sdk/js/backend/room/name.js is its twin.
+
+var errUnknownID = &CloseError{Code: wire.CodeRoomNotFound, Reason: "no room has this ID; create the room first, or add a hyphen to make the text a name"}
 
 // errUnclaimed refuses a caller whose room name selects a kind, although other handlers have written the room's content. Its reason
 // begins with wire.ReasonUnknownKind, which makes the sender of a post wait and retry.
@@ -28,6 +31,8 @@ type roomName struct {
 	offered string // the first name that a caller has brought, or empty
 	own     string // empty if the room runs under its ID
 	settled bool   // own is valid
+
+	hasServedByID bool // a caller by ID has reached a handler while the room had no name; the room's worker owns it
 }
 
 // nameOf returns text as a room's name, or "" if text is only the room's ID. Older nodes and SDKs pass the ID as a name.
@@ -39,11 +44,13 @@ func nameOf(id wire.RoomID, text string) string {
 }
 
 // likelyName matches IDs such as "lobby" that are unlikely to be the hash of another name. About 1 in 2,400 hashes matches.
-var likelyName = regexp.MustCompile(`^([0-9a-z]{2,10}|[a-z]{1,11})$|board|chat|game|lobby|match|queue|room`)
+var likelyName = regexp.MustCompile(`^([0-9a-z]{1,10}|[a-z]{11})$|board|chat|game|lobby|match|queue|room`)
 
-// mayHaveOtherKind reports whether the room has no kind, but its ID may be the hash of a name that selects one.
-func (r *Room) mayHaveOtherKind() bool {
-	return r.name.get() == "" && r.Kind() == "" && len(r.b.kinds.declared) > 0 && !likelyName.MatchString(r.id.String())
+// isUnknownID reports whether the backend's store lacks a loading room, so that no request has created it, and its ID may be the hash
+// of a name.
+func (r *Room) isUnknownID() bool {
+	id := r.id.String()
+	return r.stored != nil && !r.deletion.wasStored && !likelyName.MatchString(id) && r.b.kinds.declared[id] == nil
 }
 
 // get returns the room's name, or "". Until the name is settled, it returns the first name that a caller has brought.
@@ -75,19 +82,28 @@ func (n *roomName) settle(name string) {
 	n.settled = true
 }
 
-// takeName runs on the room's worker before each caller's handler. It gives a nameless room the name that the caller has used, if that name
-// selects the room's kind. If it selects another kind, a room of which the store has nothing is released to load again under the name.
-// For a stored room, takeName returns false instead, and the caller must be refused with errUnclaimed. In all other cases it returns true,
-// and the caller of a room that is leaving then waits for its next load.
+// takeName runs on the room's worker before each caller's handler, and gives a nameless room the name that the caller has used. If the
+// name selects another kind, or the room has served callers by ID, the room is released to load again under the name, and the caller waits
+// for that. takeName returns false only if the store has content of another kind, and the caller must then be refused with errUnclaimed.
 func (r *Room) takeName(name string) (mayEnter bool) {
-	if name == "" || r.name.get() != "" || !r.inPhase(phaseActive) {
+	if r.name.get() != "" || !r.inPhase(phaseActive) {
 		return true
 	}
-	if r.b.kinds.forName(name) == r.kind.Load() {
+	if name == "" {
+		r.name.hasServedByID = true
+		return true
+	}
+
+	isSameKind := r.b.kinds.forName(name) == r.kind.Load()
+	switch {
+	case isSameKind && !r.name.hasServedByID:
 		r.name.settle(name)
 		return true
-	}
-	if r.stored == nil || r.isNew() && len(r.postSender.committed.Posts) == 0 {
+	case r.stored == nil || r.isNew() && len(r.postSender.committed.Posts) == 0:
+		r.giveWay()
+		return true
+	case isSameKind:
+		r.name.settle(name)
 		r.giveWay()
 		return true
 	}
@@ -100,8 +116,8 @@ func (r *Room) takeName(name string) (mayEnter bool) {
 	return false
 }
 
-// giveWay releases a room that has no stored content, so that it loads again under its name. It first closes the sessions that have
-// joined by ID with CodeTryLater, so that their clients return a little later.
+// giveWay releases the room, so that it loads again under its name. It first closes the sessions that have joined by ID with
+// CodeTryLater, so that their clients join again a little later, when the handlers can check the name.
 func (r *Room) giveWay() {
 	for _, s := range r.copySessions() {
 		if s.byID {
@@ -115,15 +131,4 @@ func (r *Room) logUnclaimed(name string) {
 	command := fmt.Sprintf("trunkline store claim NAME --app %v", r.lastTunnel().tun.App())
 	r.b.warnings.Warn("refusing a caller whose name selects a kind, because the room was stored without that name; run '"+command+
 		"' with --keep or --discard", roomnames.LogArgs(r.id, name)...)
-}
-
-// noteRejection warns about the room's current and later posts if mayBlockKind keeps it out of the store.
-func (r *Room) noteRejection() {
-	if !r.mayBlockKind() {
-		return
-	}
-	r.expiry.hasRejected.Store(true)
-	if r.postSender.unsaved() {
-		r.postSender.warnOfHeldPosts()
-	}
 }

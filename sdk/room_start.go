@@ -59,12 +59,6 @@ func (r *Room) isNew() bool {
 	return r.stored != nil && r.expiry.unwanted.Load() && r.stored.Saved() == nil
 }
 
-// mayBlockKind reports whether the room is new and nameless in a backend with kinds. Its first commit would then keep it from ever getting
-// the kind that its unknown name may select.
-func (r *Room) mayBlockKind() bool {
-	return r.isNew() && r.mayHaveOtherKind()
-}
-
 var (
 	errLeft      = errors.New("the room has left the backend before it was ready")
 	errOnlyKnown = errors.New("a deleted room has only got posts that it has handled before")

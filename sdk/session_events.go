@@ -135,8 +135,6 @@ func (s *Session) storeNewRoom() {
 
 	switch {
 	case !r.isNew() || s.client.User == "":
-	case r.mayBlockKind():
-		r.noteRejection()
 	case r.worker.awaitLease() != phaseGone:
 		unchanged := r.stored.IsUnchangedSince(before)
 		if !unchanged {
@@ -227,7 +225,8 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 
 	if reliable && current {
-		if failed || skipped || r.commits.HasFailed(s.client, e.seq) {
+		isUnhandled := err != nil && r.handlers().Error == nil // nothing has declared the message handled
+		if failed || isUnhandled || skipped || r.commits.HasFailed(s.client, e.seq) {
 			s.reportLost(e.seq)
 		}
 		r.worker.oweAck(s)

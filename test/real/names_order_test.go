@@ -203,7 +203,7 @@ func (o *roomOrder) checkAnswer(call roomCall, answer roomAnswer, savedBefore []
 	switch {
 	case call.action == "refuse" && answer.code == codeRefusedAsAsked:
 		return nil
-	case call.byID && !o.app.backend.HasOuter && answer.isNotFound():
+	case call.byID && o.app.refusesUnknownIDs() && answer.isNotFound():
 		o.app.count("an ID was refused")
 		return nil
 	case !answer.isAccepted():

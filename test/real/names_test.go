@@ -157,6 +157,8 @@ func (a *namesApp) startBackends() (p *harness.Process) {
 
 func (a *namesApp) hasStore() bool { return a.backend.Dir != "" }
 
+func (a *namesApp) refusesUnknownIDs() bool { return a.hasStore() || !a.backend.HasOuter }
+
 func (a *namesApp) idOf(room string) wire.RoomID {
 	id, _ := wire.RoomOf(wire.AppIDOf(a.backend.Secret), room) // all names of this test are valid
 	return id
@@ -251,7 +253,7 @@ func (a *namesApp) checkCoverage() {
 		"wallet handled a call with byID=true":  true,
 		"outer handled a call with byID=false":  a.backend.HasOuter,
 		"outer handled a call with byID=true":   a.backend.HasOuter,
-		"an ID was refused":                     !a.backend.HasOuter,
+		"an ID was refused":                     a.refusesUnknownIDs(),
 		"a bank got a post":                     a.hasStore(),
 		"a room was claimed":                    a.hasStore(),
 	} {

@@ -11,6 +11,13 @@ import { Ticker } from "./room/ticker.js";
 
 const BROADCAST_OPTIONS = ["except", "unreliable"], SEND_OPTIONS = ["unreliable"], POST_OPTIONS = ["region"];
 
+/** An ignored option, such as `to` or `exclude`, would send a private message to everyone. @param {object} options */
+function checkBroadcastOptions(options) {
+  for (const key in options) {
+    if (!BROADCAST_OPTIONS.includes(key)) throw new TypeError(`unknown broadcast option ${key}: use except or unreliable, or session.send for one session`);
+  }
+}
+
 /**
  * A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend.
  * @template [RoomData=any]
@@ -87,7 +94,7 @@ export class Room {
 
   /**
    * Starts a commit as soon as possible, despite `saveEvery`, and waits until the store has the room's changes so far. That includes all
-   * changes of the running handler, so awaiting the result inside one of the room's handlers deadlocks. It needs the option `store`.
+   * changes of the running handler, so the result rejects if one of the room's handlers awaits it. It needs the option `store`.
    * @returns {Promise<boolean>} false if the room has left this backend without that commit, or is new and has accepted no caller
    */
   committed() {
@@ -146,7 +153,7 @@ export class Room {
    */
   broadcast(data, options = {}) {
     const { except, unreliable = false } = options;
-    warnUnknownKeys("broadcast", options, BROADCAST_OPTIONS);
+    checkBroadcastOptions(options);
     if (except && !(except instanceof Session)) throw new TypeError("except must be one session, such as the argument of a handler");
     return this.#state.sessions.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
   }
@@ -225,8 +232,8 @@ export class Session {
   /** The user's display name from the token. */
   name = "";
   /**
-   * Whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and `room.name` may then
-   * be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
+   * Whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and without a store
+   * `room.name` may then be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
    */
   joinedByID = false;
   /** The upgrade request of a plain WebSocket at /room/ or on the app's own host, with its URL and headers. @type {Request | undefined} */

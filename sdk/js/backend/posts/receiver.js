@@ -178,9 +178,8 @@ export class PostReceiver {
 
     stored.changed();
     stored.checkpointDue ||= hasCrashed; // as for a message
-    if (!room.expiry.mayBlockKind) room.expiry.acceptRequest();
+    room.expiry.acceptRequest();
     const verdict = hasCrashed ? { outcome: FAILED } : await this.#call(delivery, post, stored, { sender: key, index: post.counter });
-    if (verdict.outcome === HANDLED || verdict.outcome === FAILED) room.expiry.acceptRequest();
 
     if (verdict.outcome === undefined) {
       stored.senders.expect(batch.sender, post);

@@ -1,4 +1,3 @@
-import { looksLikeName } from "./name.js";
 /** @import { RoomState } from "./room.js" */
 
 const IDLE_MS = 60_000;
@@ -17,7 +16,6 @@ export class Expiry {
    */
   #use = "nobody";
   #hasAccepted = false;
-  #hasRejected = false;
   #room;
   #releaseAfter;
   #checkQueued = false;
@@ -39,12 +37,6 @@ export class Expiry {
   /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
   get unproven() {
     return this.#use === "nobody" || this.isNew;
-  }
-
-  /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
-  get mayBlockKind() {
-    const { api, name, kind } = this.#room;
-    return this.isNew && !name && kind.isBesideKinds && !looksLikeName(api.id);
   }
 
   /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the empty room is not released at once. */
@@ -82,8 +74,6 @@ export class Expiry {
    */
   async acceptIfChanged() {
     const room = this.#room;
-    this.#hasRejected ||= this.isNew;
-    if (this.mayBlockKind) return room.naming.warnOfHeldPosts();
     if (!this.isNew || await room.awaitLease() === "gone" || room.paused || room.stored?.abandoned) return;
     const unchanged = await room.stored?.isUnchangedSince(room.before);
     if (!unchanged) this.#accept();
@@ -91,9 +81,7 @@ export class Expiry {
 
   /** Stores a new room that posts after a caller with a token has come. The post may be from a timer, which `acceptIfChanged` misses. */
   posted() {
-    if (this.#room.phase !== "active" || this.#use === "nobody") return;
-    if (!this.mayBlockKind) this.#accept();
-    else if (this.#hasRejected) this.#room.naming.warnOfHeldPosts();
+    if (this.#room.phase === "active" && this.#use !== "nobody") this.#accept();
   }
 
   /** Starts the room's idle time, and with a store the timer of `releaseAfter`, if set. Call it after the load, as nobody may ever join. */

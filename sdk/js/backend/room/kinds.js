@@ -2,6 +2,7 @@
 
 import { CloseError, checkKeys } from "../checks.js";
 import { HANDLER_NAMES } from "../handlers.js";
+import { looksLikeName } from "./name.js";
 import { waitAtMost } from "../network/nodes.js";
 import { MAX_KIND, isKindName } from "../store/record.js";
 /** @import { Handlers } from "../backend.js" */
@@ -14,6 +15,7 @@ import { MAX_KIND, isKindName } from "../store/record.js";
 const ROOM_NOT_FOUND = 4000, TRY_ELSEWHERE = 1011;
 /** The close code that permanently refuses to create a room of an unknown or unusable kind. Only the node sees it. */
 const UNKNOWN_KIND = 995;
+const UNKNOWN_ID_REASON = "no room has this ID; create the room first, or add a hyphen to make the text a name";
 /** How long a room that has moved here without its name waits for a caller who knows the name. */
 const NAME_WAIT_MS = 2000;
 
@@ -135,23 +137,25 @@ export class RoomKind {
     return Boolean(Reflect.get(this.handlers, handler));
   }
 
-  /** Whether the backend declares kinds, but this room has none and runs with the top-level handlers. */
-  get isBesideKinds() {
-    return !this.name && this.#router.kinds.declared.size > 0;
-  }
-
   noteCaller() {
     this.#hasCaller = true;
     this.#onCaller();
   }
 
   /**
-   * Whether `select` must wait for a caller who brings the room's name: the backend declares kinds, no caller has come, and neither the
-   * store nor the ID gives the kind. That happens because a move loads a room by its ID.
+   * Whether `select` must wait for a caller who brings the room's name, which selects its kind or lets it open. That happens because a move
+   * loads a room by its ID.
    */
   get lacksName() {
     const { declared } = this.#router.kinds;
-    return declared.size > 0 && !this.#hasCaller && !this.#room.wasStored && !declared.has(this.#room.api.id);
+    if (this.#hasCaller || this.#room.wasStored || declared.has(this.#room.api.id)) return false;
+    return declared.size > 0 || this.#isUnknownID;
+  }
+
+  /** Whether the backend's store lacks the room, so that no request has created it, and its ID may be the hash of a name. */
+  get #isUnknownID() {
+    const { api, stored, wasStored } = this.#room;
+    return Boolean(stored) && !wasStored && !looksLikeName(api.id) && !this.#router.kinds.declared.has(api.id);
   }
 
   async awaitCaller() {
@@ -181,7 +185,7 @@ export class RoomKind {
   /**
    * Gives a loading room the name that a caller has brought. If the name selects other handlers than those that have written the stored
    * room, the room does not take the name, and is refused if it then has no handlers. A nameless deleted room is refused too, unless its
-   * ID selects the handlers of its stored kind.
+   * ID selects the handlers of its stored kind, and so is an unknown ID.
    */
   #findName() {
     const { api, naming, stored, wasStored } = this.#room, { offered } = naming, { kinds } = this.#router;
@@ -194,6 +198,7 @@ export class RoomKind {
     // Refuse to load a deleted room with other handlers than those of its stored kind, because they would inherit its unsent posts.
     const isDeleted = stored?.writer.opened && !wasStored;
     if (isDeleted && (lacksHandlers || own !== kinds.selectedBy(api.id))) throw new CloseError(ROOM_NOT_FOUND, "Room deleted");
+    if (!offered && !lacksHandlers && this.#isUnknownID) throw new CloseError(ROOM_NOT_FOUND, UNKNOWN_ID_REASON);
   }
 
   /**

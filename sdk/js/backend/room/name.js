@@ -1,5 +1,6 @@
-// Decides under which name a room runs. Anyone can start a room by its ID, which selects no kind. So a room takes a caller's name only if
-// that name selects the handlers that the room already has. sdk/room_name.go is this file's twin.
+// Decides under which name a room runs. Anyone can compute the ID of a name, and a caller by ID must not get past the handlers that the
+// name selects, or their checks of it. With a store, an ID therefore opens only a stored room. Without one, nothing shows which rooms
+// were created, so a room that was opened by its ID starts over when its name arrives. sdk/room_name.go is this file's twin.
 
 import { CloseError } from "../checks.js";
 import { UNKNOWN_KIND_REASON } from "./kinds.js";
@@ -29,7 +30,7 @@ export const nameOf = (id, text = "") => text === id ? "" : text;
  * Reports whether an ID such as "lobby" is unlikely to be the hash of another name. About 1 in 2,400 hashes matches.
  * @param {string} id
  */
-export const looksLikeName = (id) => /^([0-9a-z]{2,10}|[a-z]{1,11})$|board|chat|game|lobby|match|queue|room/.test(id);
+export const looksLikeName = (id) => /^([0-9a-z]{1,10}|[a-z]{11})$|board|chat|game|lobby|match|queue|room/.test(id);
 
 /** Gives a nameless room the name of one of its callers, and resolves the conflict if that name selects another kind of room. */
 export class RoomNaming {
@@ -37,6 +38,8 @@ export class RoomNaming {
   offered = "";
   #room;
   #router;
+  /** Whether a caller by ID has reached a handler while the room had no name. */
+  #hasServedByID = false;
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
@@ -49,21 +52,29 @@ export class RoomNaming {
     return this.#room.wasStored || this.#room.posts.hasCommitted;
   }
 
-  /** Reports whether the room is nameless, and a caller's name selects other handlers than those that it runs with. @param {string} name */
+  /** Reports whether the room is nameless, and cannot just take a caller's name. @param {string} name */
   conflicts(name) {
-    const room = this.#room;
-    return Boolean(name) && !room.name && this.#router.kinds.selectedBy(name) !== room.kind.name;
+    if (!name || this.#room.name) return false;
+    return this.#hasServedByID || this.#selectsOtherHandlers(name);
   }
 
-  /** Gives a nameless room this name. The caller has checked that the name selects the room's handlers. @param {string} name */
+  /** @param {string} name */
+  #selectsOtherHandlers(name) {
+    return this.#router.kinds.selectedBy(name) !== this.#room.kind.name;
+  }
+
+  /** Gives a nameless room this name, which does not conflict. @param {string} name "" for a caller by ID */
   take(name) {
-    if (name && !this.#room.name) this.#room.setName(name);
+    const room = this.#room;
+    if (room.name) return;
+    if (name) room.setName(name);
+    else if (room.phase === "active") this.#hasServedByID = true;
   }
 
   /**
-   * Handles a caller whose name selects other handlers than the room has, and returns the error that refuses the caller. A room with
-   * nothing in the store is released to load again under that name, and any other is committed first. If the room has begun to leave
-   * meanwhile, the caller waits for its next load. Only a task of the room may call it.
+   * Handles a caller whose name conflicts, and returns the error that refuses the caller. The room is released to load again under that
+   * name, unless the store has content that other handlers have written. If the room has begun to leave, the caller waits for its next
+   * load. Only a task of the room may call it.
    * @param {string} name
    */
   async resolveConflict(name) {
@@ -71,6 +82,9 @@ export class RoomNaming {
     if (!room.runsHandlers) return new UnclaimedError();
 
     if (!stored || expiry.isNew && !this.isStored) {
+      this.#giveWay();
+    } else if (!this.#selectsOtherHandlers(name)) {
+      room.setName(name);
       this.#giveWay();
     } else {
       stored.requireWrite(); // the write fails if an operator has claimed the room since it was loaded
@@ -92,16 +106,9 @@ export class RoomNaming {
     return new UnclaimedError(code);
   }
 
-  /** Warns that a room which `Expiry.mayBlockKind` keeps out of the store cannot send its posts. */
-  warnOfHeldPosts() {
-    const { log, postWarnings } = this.#router, { stored, label } = this.#room;
-    const problem = "rejected a caller that used its ID; its posts are dropped unless it accepts a caller. Use a room name that is not a valid ID";
-    if (stored?.hasUnsavedPosts) postWarnings.write(() => log.warn(`trunkline: the new room ${label} ${problem}`), problem);
-  }
-
   /**
-   * Releases a room that has nothing in the store, so that it loads again under its name. It first closes the sessions that came without a
-   * name with TRY_LATER, so that their clients reconnect a little later.
+   * Releases the room, so that it loads again under its name. It first closes the sessions that came without a name with TRY_LATER, so
+   * that their clients join again a little later, when the handlers can check the name.
    */
   #giveWay() {
     const room = this.#room, refusal = new CloseError(TRY_LATER, "the room is loaded again under its name");

@@ -62,7 +62,7 @@ export declare class Room<RoomData = any, SessionData = any> {
     }[]): void;
     /**
      * Starts a commit as soon as possible, despite `saveEvery`, and waits until the store has the room's changes so far. That includes all
-     * changes of the running handler, so awaiting the result inside one of the room's handlers deadlocks. It needs the option `store`.
+     * changes of the running handler, so the result rejects if one of the room's handlers awaits it. It needs the option `store`.
      * @returns {Promise<boolean>} false if the room has left this backend without that commit, or is new and has accepted no caller
      */
     committed(): Promise<boolean>;
@@ -169,8 +169,8 @@ export declare class Session<SessionData = any> {
     /** The user's display name from the token. */
     name: string;
     /**
-     * Whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and `room.name` may then
-     * be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
+     * Whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and without a store
+     * `room.name` may then be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
      */
     joinedByID: boolean;
     /** The upgrade request of a plain WebSocket at /room/ or on the app's own host, with its URL and headers. @type {Request | undefined} */

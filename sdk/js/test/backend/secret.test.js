@@ -62,11 +62,28 @@ test("an unknown option causes one warning", async (t) => {
   s3Bucket({ url: "http://127.0.0.1/b", accessKeyId: "a" });
   const { router, receive } = startRouter({
     join(room, session) {
-      for (let i = 0; i < 2; i++) room.broadcast("x", { exclude: session });
-      session.send("x", { reliable: false });
+      for (let i = 0; i < 2; i++) session.send("x", { reliable: false });
     },
   });
   receive(open);
   await router.flush();
-  assert.deepEqual(mock.calls.map((call) => /unknown option (\w+)/.exec(call.arguments[0])[1]), ["rooms", "accessKeyId", "exclude", "reliable"]);
+  assert.deepEqual(mock.calls.map((call) => /unknown option (\w+)/.exec(call.arguments[0])[1]), ["rooms", "accessKeyId", "reliable"]);
+});
+
+test("a broadcast with an unknown option throws, because it may be meant for one player", async () => {
+  const errors = [];
+  const { router, receive } = startRouter({
+    join(room, session) {
+      for (const options of [{ to: session }, { exclude: session }, session, "ann"]) {
+        try {
+          room.broadcast("secret", options);
+        } catch (error) {
+          errors.push(/^unknown broadcast option/.test(error.message));
+        }
+      }
+    },
+  });
+  receive(open);
+  await router.flush();
+  assert.deepEqual(errors, [true, true, true, true]);
 });

@@ -1,3 +1,4 @@
+/** @import { RoomState } from "./room.js" */
 import type { RoomState } from "./room.js";
 /**
  * Releases an empty room. If all its callers were anonymous and were refused, that happens at once. Any other room is released only if the
@@ -11,8 +12,6 @@ export declare class Expiry {
     get isNew(): boolean;
     /** Whether the room has accepted no one, and is new or has had only anonymous callers. */
     get unproven(): boolean;
-    /** Whether the room is new and its name is unknown, so that a commit could lock it out of the kind that its name selects. */
-    get mayBlockKind(): boolean;
     /** Raises `#use` from "nobody" to "requests" when a request with a token comes, so that the empty room is not released at once. */
     expectRequest(): void;
     /**

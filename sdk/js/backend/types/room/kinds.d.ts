@@ -48,12 +48,10 @@ export declare class RoomKind {
     constructor(room: RoomState, router: Router);
     /** @param {Handler} handler */
     has(handler: Handler): boolean;
-    /** Whether the backend declares kinds, but this room has none and runs with the top-level handlers. */
-    get isBesideKinds(): boolean;
     noteCaller(): void;
     /**
-     * Whether `select` must wait for a caller who brings the room's name: the backend declares kinds, no caller has come, and neither the
-     * store nor the ID gives the kind. That happens because a move loads a room by its ID.
+     * Whether `select` must wait for a caller who brings the room's name, which selects its kind or lets it open. That happens because a move
+     * loads a room by its ID.
      */
     get lacksName(): boolean;
     awaitCaller(): Promise<void>;

@@ -27,14 +27,14 @@ export declare class RoomNaming {
     constructor(room: RoomState, router: Router);
     /** Whether the store has the room's content or unsent posts. Either one fixes the room's name, or its lack of a name. */
     get isStored(): boolean;
-    /** Reports whether the room is nameless, and a caller's name selects other handlers than those that it runs with. @param {string} name */
+    /** Reports whether the room is nameless, and cannot just take a caller's name. @param {string} name */
     conflicts(name: string): boolean;
-    /** Gives a nameless room this name. The caller has checked that the name selects the room's handlers. @param {string} name */
+    /** Gives a nameless room this name, which does not conflict. @param {string} name "" for a caller by ID */
     take(name: string): void;
     /**
-     * Handles a caller whose name selects other handlers than the room has, and returns the error that refuses the caller. A room with
-     * nothing in the store is released to load again under that name, and any other is committed first. If the room has begun to leave
-     * meanwhile, the caller waits for its next load. Only a task of the room may call it.
+     * Handles a caller whose name conflicts, and returns the error that refuses the caller. The room is released to load again under that
+     * name, unless the store has content that other handlers have written. If the room has begun to leave, the caller waits for its next
+     * load. Only a task of the room may call it.
      * @param {string} name
      */
     resolveConflict(name: string): Promise<UnclaimedError>;
@@ -44,7 +44,5 @@ export declare class RoomNaming {
      * @param {string} name @param {number} [code]
      */
     refuse(name: string, code?: number): UnclaimedError;
-    /** Warns that a room which `Expiry.mayBlockKind` keeps out of the store cannot send its posts. */
-    warnOfHeldPosts(): void;
 }
 export {};
