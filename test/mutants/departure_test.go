@@ -40,6 +40,6 @@ var learningMutants = []mutant{
 	{"an SDK behind a proxy learns nothing", "internal/protocol/nodelist/nodelist.go", "slices.Contains(own, reached)", "len(own) > 0", "internal/protocol/nodelist", "TheScope"},
 	{"TLS verifies the configured name", "tunnel/dial.go", "config.ServerName, ipv6.WithoutZone(a.Host))", "config.ServerName, ipv6.WithoutZone(nc.RemoteAddr().(*net.TCPAddr).IP.String()))", "sdk", "TLSVerifiesTheConfigured"},
 	{"a learned node cannot stop a backend", "sdk/connector.go", "case isPermanentRejection(err):", "case false:", "sdk", "RejectionByALearned"},
-	{"a learned node cannot stop a client", "sdk/client_join.go", "j.mayBeAnotherCluster(err)", "false", "sdk", "RejectionByALearned"},
+	{"a learned node cannot stop a client", "sdk/client_join.go", "j.mayBeAnotherCluster(d, token, err)", "false", "sdk", "RejectionByALearned"},
 	{"FixedAddrs learns nothing", "sdk/connector.go", "!c.cfg.FixedAddrs", "true", "sdk", "FixedAddrs"},
 }

@@ -52,6 +52,7 @@ func TestCSharpClient(t *testing.T) {
 			"an expired guest stays the same user":  (*cSharpGame).renewsExpiredLogin,
 			"a forgotten guest logs in again":       (*cSharpGame).replacesForgottenLogin,
 			"a disabled login replaces no guest":    (*cSharpGame).stopsWhenDisabled,
+			"another cluster ends no session":       (*cSharpGame).passesAnotherCluster,
 			"a banned guest stops trying":           (*cSharpGame).stopsWhenBanned,
 		} {
 			running.Go(func() {
@@ -256,6 +257,16 @@ func (g *cSharpGame) renewsExpiredLogin() {
 func (g *cSharpGame) replacesForgottenLogin() {
 	g.openExpiredGuest(http.StatusUnauthorized, `{"code": "not_renewable"}`)
 	g.wantUser("stranger")
+}
+
+func (g *cSharpGame) passesAnotherCluster() {
+	proxy, staging := faultnet.StartTCPProxy(g.t, g.node.Client), harness.NewLocalDev(g.t).Start()
+	g.open(staging.Client, url.Values{"node": {"http://" + proxy.Addr}, "token": {g.token(time.Hour)}})
+	g.await("connected")
+
+	proxy.Reset()
+	g.await("connected")
+	g.echo()
 }
 
 func (g *cSharpGame) stopsWhenBanned() {
