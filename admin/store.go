@@ -10,6 +10,16 @@ type AdoptStoreRequest struct {
 	Backend string `json:"backend"` // ID or name
 }
 
+// StoreProblem is the reason why a backend's store gets no room.
+type StoreProblem string
+
+// These are the values of a StoreProblem.
+const (
+	StoreOther    StoreProblem = "other-store"    // the backend has no store, or not its app's
+	StoreForeign  StoreProblem = "foreign-store"  // the store belongs to another cluster
+	StoreOutdated StoreProblem = "outdated-store" // the store is an old copy of the app's
+)
+
 // These are the values of StoreScan.State.
 const (
 	StoreScanPending = "pending" // no backend has begun; the leader's log says why if that lasts
@@ -26,8 +36,8 @@ type StoreScan struct {
 }
 
 // AdoptStore declares that a backend's store has all rooms of its app, and has the cluster scan it for alarms and unsent posts, even if
-// it already is the app's store. A room that the store lacks then starts empty. The app is required only if several apps have a backend
-// of that name.
+// it already is the app's store. It also takes the store from another cluster. A room that the store lacks then starts empty.
+// The app is required only if several apps have a backend of that name.
 func (c *Client) AdoptStore(ctx context.Context, app string, req AdoptStoreRequest) (b Backend, err error) {
 	return b, c.do(ctx, http.MethodPost, "/v1/adopt-store", appFilter(app), req, &b)
 }

@@ -197,8 +197,9 @@ type Backend struct {
 	GraceMillis float64 `json:"graceMillis,omitempty"`
 	// Health is "degraded" while the backend wants no new rooms, and "failed" while it also gives up its rooms.
 	Health string `json:"health,omitempty"`
-	// OtherStore means that the backend lacks its app's store, so it gets none of the rooms that are kept in that store.
-	OtherStore bool `json:"otherStore,omitempty"`
+	// OtherStore means that the backend lacks its app's store, so it gets no room. StoreProblem says how.
+	OtherStore   bool         `json:"otherStore,omitempty"`
+	StoreProblem StoreProblem `json:"storeProblem,omitempty"`
 	// StoreScan is the progress of the scan of the backend's store. It is nil without a store, with OtherStore, and below feature level 7.
 	StoreScan *StoreScan `json:"storeScan,omitempty"`
 }

@@ -57,8 +57,12 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 
 	// Use the newest variant of the Register command that the request needs and the table's feature level allows. Older variants lack
 	// the request's Store, Attempt or Version.
+	stored := placement.RegisterStored{RegisterAttempt: attempt, Store: r.Store}
+	if r.Store != 0 && r.IsUnchecked && p.table.Level() >= placement.StoreMarksLevel {
+		return p.commitOnce(ctx, &placement.RegisterUnchecked{RegisterStored: stored})
+	}
 	if r.Store != 0 && p.table.Level() >= placement.MemosLevel {
-		return p.commitOnce(ctx, &placement.RegisterStored{RegisterAttempt: attempt, Store: r.Store})
+		return p.commitOnce(ctx, &stored)
 	}
 	if r.Attempt != 0 && p.table.Level() >= placement.AttemptsLevel {
 		return p.commitOnce(ctx, &attempt)
@@ -155,4 +159,9 @@ func (p *Proposer) FillStore(ctx context.Context, id wire.BackendID, store wire.
 // if the backend is gone.
 func (p *Proposer) AdoptStore(ctx context.Context, app wire.AppID, id wire.BackendID) error {
 	return wrapf(outcomeError(p.commitOnce(ctx, &placement.AdoptStore{App: app, Backend: id})), "adopt the store of backend %d", id)
+}
+
+// ReportStore commits what a backend has found in its store. It returns placement.ErrStale if the backend is gone.
+func (p *Proposer) ReportStore(ctx context.Context, report *placement.ReportStore) error {
+	return wrapf(outcomeError(p.commitOnce(ctx, report)), "record the state of the store of backend %d", report.Backend)
 }

@@ -31,10 +31,6 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 		b.candidates[p.App] = l.uncommitted.candidates(l.loads, p.App)
 	}
 	needs := l.table.Needs(p.App, p.Room)
-	if p.Kind == proposeCreate { // no store has a room with a new random ID
-		needs.Store = 0
-	}
-
 	region, home := l.table.Destination(p.App, p.Room, placement.Ask{AskerRegion: p.Region, NamedHome: p.Home, Asker: p.Asker})
 	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{
 		Region: region, Fallback: p.Region, Distances: l.loads.Distances(), Avoid: p.Avoid, Taint: row.Taint, Version: p.Version, Needs: needs,

@@ -140,11 +140,11 @@ func (f *fakeTunnel) GoAway()            { f.record("goaway") }
 func (f *fakeTunnel) AskToLeave()     { f.GoAway() }
 func (f *fakeTunnel) IsBlocked() bool { return false }
 
-func (f *fakeTunnel) CancelCreate(wire.RoomID, wire.Epoch)   {}
-func (f *fakeTunnel) FindRooms([]tunnel.StoredRoom)          {}
-func (f *fakeTunnel) FoundRooms() <-chan []tunnel.StoredRoom { return nil }
-func (f *fakeTunnel) ProbeStore(context.Context) error       { return nil }
-func (f *fakeTunnel) ProbeWrites(context.Context) error      { return nil }
+func (f *fakeTunnel) CancelCreate(wire.RoomID, wire.Epoch) {}
+func (f *fakeTunnel) FindRooms([]tunnel.StoredRoom)        {}
+
+func (f *fakeTunnel) ProbeStore(context.Context) error  { return nil }
+func (f *fakeTunnel) ProbeWrites(context.Context) error { return nil }
 
 func (f *fakeTunnel) KeepIfSilent(keep func() bool) { f.keepIfSilent = keep }
 

@@ -255,6 +255,10 @@ func (p *fakePlacer) FillStore(_ context.Context, id wire.BackendID, store wire.
 	return p.resultError(p.apply(&placement.FillStore{Backend: id, Store: store}))
 }
 
+func (p *fakePlacer) ReportStore(_ context.Context, report *placement.ReportStore) error {
+	return p.resultError(p.apply(report))
+}
+
 func (p *fakePlacer) ReleaseAttached(ctx context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen) error {
 	if p.table.Level() < placement.TransferLevel || p.leaderless.Load() {
 		return p.Release(ctx, app, id, epoch)

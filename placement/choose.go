@@ -17,6 +17,7 @@ type Candidate struct {
 	Region       string
 	Version      string
 	Store        wire.StoreID
+	LacksStore   bool   // see Backend.LacksStore
 	Capacity     uint32 // preferred number of rooms, or 0 for the default of 1,000
 	Rows         int    // rooms assigned in the table
 	Pending      int    // rooms assigned but not yet committed
@@ -73,30 +74,24 @@ type Inputs struct {
 
 // Choose selects a backend for a room. Equal inputs yield the same choice.
 //
-// Choose excludes backends that are draining or lack Version or the room's store, and returns ErrNoBackend if no candidate remains.
-// It then filters by the rest of Needs, standby, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
+// Choose excludes backends that are draining or lack Version or the app's store, and returns ErrNoBackend if no candidate remains.
+// It then filters by Needs, standby, health, Taint, Avoid, spare capacity and the distance from Region, skipping any filter that
 // would exclude all candidates. It also returns ErrNoBackend if all that remain after the filters for health and capacity are in
 // RefusedBy. Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool {
 		hasVersion := in.Version == "" || c.Version == in.Version
-		return (!c.Draining || c.Standby && in.LastResort) && hasVersion && in.Needs.AllowsStore(c.Store)
+		return (!c.Draining || c.Standby && in.LastResort) && hasVersion && !c.LacksStore
 	})
 	if len(left) == 0 {
 		return 0, ErrNoBackend
 	}
 
 	hasLastVersion := func(c *Candidate) bool { return c.Version == in.Needs.Version }
-	if in.Needs.Store != 0 {
-		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.Store })
-	}
 	if in.Needs.Required {
 		left = filterOrAll(left, hasLastVersion)
 	}
 	left = filterOrAll(left, func(c *Candidate) bool { return !c.Standby })
-	if in.Needs.AppStore != 0 {
-		left = filterOrAll(left, func(c *Candidate) bool { return c.Store == in.Needs.AppStore })
-	}
 
 	// Filter by health and capacity before RefusedBy, so that refusals never send the room to an unhealthy backend or a full agent. The
 	// former cannot run the room, and the latter would count the room as demand for more agents.
@@ -222,6 +217,7 @@ func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
 		dst = append(dst, Candidate{
 			ID: backend.ID, BackendName: backend.BackendName, Region: FoldRegion(backend.Region), Capacity: backend.Capacity,
 			Rows: c.rowCounts[slot], Draining: backend.Draining, Standby: backend.Standby, Version: backend.Version, Store: backend.Store,
+			LacksStore: backend.LacksStore(e.store),
 		})
 	}
 	return dst

@@ -87,6 +87,9 @@ const (
 	KindRestWithRetry Kind = 115
 	KindBeginScan     Kind = 116
 	KindRecordScan    Kind = 117
+
+	KindRegisterUnchecked Kind = 118
+	KindReportStore       Kind = 119
 )
 
 // Outcome is the status of an applied command.

@@ -100,7 +100,9 @@ func (a *AdoptStore) apply(c *tableState, _ uint64) Result {
 	}
 
 	e := c.appIndex.find(a.App)
-	e.store = c.backends.get(slot).Store
+	if store := c.backends.get(slot).Store; store != e.store {
+		e.store, e.storeGeneration = store, 0
+	}
 	e.hasRoomsWithoutMemo = e.hasRoomsWithoutMemo && e.store != 0
 	e.scans = nil
 

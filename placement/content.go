@@ -240,6 +240,7 @@ type appData struct {
 	retries   retrySet
 
 	store               wire.StoreID
+	storeGeneration     uint32
 	memos               map[wire.RoomID]memo
 	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo
 	scans               map[wire.StoreID]Scan
@@ -258,5 +259,6 @@ func (e *appEntry) app() App {
 	return App{
 		ID: e.id, Listed: e.listed, Version: e.version, Secrets: e.secrets, Settings: e.settings,
 		MaxRooms: e.roomLimit(), Rooms: e.rooms, Reminders: len(e.reminders), Live: len(e.live), Store: e.store,
+		StoreGeneration: e.storeGeneration,
 	}
 }

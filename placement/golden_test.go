@@ -91,6 +91,8 @@ func sampleCommands() []Command {
 		&PrepareBackends{App: app, Standby: true, Names: []string{"blue", "green"}},
 		&BeginScan{Backend: 6},
 		&RecordScan{app, 25, 24, 2, wire.ScanPage{Next: 9, Rooms: 4, Skipped: 1, Due: []wire.DueRoom{{Room: 8, Alarm: 5, Retry: true}}}, 1_700_000_000_000},
+		&RegisterUnchecked{RegisterStored{RegisterAttempt{RegisterVersioned{Register: Register{App: app, BackendName: "store", Node: 3}}, 7}, 25}},
+		&ReportStore{Backend: 6, Fault: wire.StoreOutdated, Generation: 27},
 	}
 }
 

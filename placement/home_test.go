@@ -113,8 +113,8 @@ func TestRoomThatNeverExistedLeavesNoHome(t *testing.T) {
 	epoch = w.mustApply(&CreateWithHome{Create: Create{appA, 1, backend, FirmRow}, Home: home}).Epoch
 	w.mustApply(&Abandon{appA, 1, epoch})
 	w.wantRegion(Ask{AskerRegion: "fra"}, "fra")
-	if needs := w.table.Needs(appA, 1); needs.Store != 0 {
-		t.Errorf("the room has left a memo: %+v", needs)
+	if memos := w.table.state.Load().appIndex.find(appA).memos; len(memos) != 0 {
+		t.Errorf("the room has left a memo: %+v", memos)
 	}
 }
 

@@ -18,7 +18,8 @@ import (
 //	5: the homes of rooms, creates with one commit, and the address of a creator
 //	6: the time of a retry in a reminder, the shorter leases of MultiRegion, and the origins that may frame a route's rooms
 //	7: standby backends, the rollout of each app, and the scans of stores
-const MaxLevel = 7
+//	8: the generation of each app's store, and the faults of backends' stores
+const MaxLevel = 8
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
 const ResumeLevel = 2

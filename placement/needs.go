@@ -10,7 +10,7 @@ import (
 // room whose row is removed.
 const MemosLevel = 4
 
-// Needs holds the version and the store that a room requires or prefers in its next backend.
+// Needs holds the version that a room requires or prefers in its next backend.
 type Needs struct {
 	// Version is the version of the room's last backend, or empty if the room has no reason to keep that version.
 	Version string
@@ -18,20 +18,9 @@ type Needs struct {
 	Required bool
 	// ReservedUntil is the Unix time in milliseconds until which the players of a released room may still wait for it, or 0.
 	ReservedUntil int64
-
-	// Store is the store that has the room, or 0 if any backend may take the room.
-	Store wire.StoreID
-	// AppStore is the app's own store (see App.Store). Its backends may take any room.
-	AppStore wire.StoreID
 }
 
-// AllowsStore reports whether a backend with the given store may take the room: the room needs no store, or that store is the room's or
-// the app's own. The app's store may take any room, so that no room stays locked to a store that was deployed by mistake.
-func (n Needs) AllowsStore(store wire.StoreID) bool {
-	return n.Store == 0 || store == n.Store || store == n.AppStore
-}
-
-// Needs returns the version and the store that a room requires or prefers in its next backend. They come from the backend of the room's
+// Needs returns the version that a room requires or prefers in its next backend. It comes from the backend of the room's
 // row, or from the room's memo if it has no row.
 func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 	c, done := t.readLock()
@@ -47,14 +36,8 @@ func (t *Table) Needs(app wire.AppID, room wire.RoomID) Needs {
 		last = c.memoOf(e, row)
 	}
 
-	needs := Needs{Version: last.version, ReservedUntil: last.reservedUntil, Store: last.store, AppStore: e.store}
+	needs := Needs{Version: last.version, ReservedUntil: last.reservedUntil}
 	needs.Required = last.required && (hasRow || hasReminder || last.reservedUntil != 0)
-	if last.store == 0 && e.hasRoomsWithoutMemo && (!hasRow || hasReminder) {
-		needs.Store = e.store
-	}
-	if e.store == 0 {
-		needs.Store = 0
-	}
 	return needs
 }
 
@@ -69,21 +52,17 @@ func (t *Table) HasVersion(app wire.AppID, version string) bool {
 	})
 }
 
-// AwaitsStore reports whether a room has no backend, only because none of the eligible backends has the room's store.
+// AwaitsStore reports whether a room has no backend, only because none of the eligible backends has the app's store.
 func (t *Table) AwaitsStore(app wire.AppID, room wire.RoomID) bool {
 	if row, ok := t.Lookup(app, room); ok && !row.Free {
 		return false
 	}
 	needs := t.Needs(app, room)
-	if needs.Store == 0 {
-		return false
-	}
-
 	open := filter(t.Candidates(app, nil), (*Candidate).IsUsable)
 	if needs.Required {
 		open = filterOrAll(open, func(c *Candidate) bool { return c.Version == needs.Version })
 	}
-	return len(open) > 0 && !slices.ContainsFunc(open, func(c Candidate) bool { return needs.AllowsStore(c.Store) })
+	return len(open) > 0 && !slices.ContainsFunc(open, func(c Candidate) bool { return !c.LacksStore })
 }
 
 // ReserveVersion is the command that makes the table remember the version of a room's backend for players who still wait, and precedes the

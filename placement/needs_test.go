@@ -79,8 +79,8 @@ func TestCommandsForStoresAndMemosNeedTheirLevel(t *testing.T) {
 	}
 }
 
-// Rule 39.1: No failover, client or wake brings a stored room to another store.
-func TestStoredRoomGetsOnlyABackendWithItsStore(t *testing.T) {
+// Rule 39.1: No failover, client or wake brings a room to another store, not even a new room.
+func TestRoomGetsOnlyABackendWithItsStore(t *testing.T) {
 	const resting, released, free, unknown = 1, 2, 3, 4
 	for _, store := range []wire.StoreID{wrongStore, 0} {
 		w := newNeedsFixture(t, MemosLevel)
@@ -88,18 +88,15 @@ func TestStoredRoomGetsOnlyABackendWithItsStore(t *testing.T) {
 		w.rest(w.place(resting, first), 5000)
 		w.mustApply(new(w.place(released, first)))
 		w.place(free, first)
-		wrong := w.start("", store)
+		w.start("", store)
 		w.wantChoice(unknown, first)
 		w.stop(first)
-		for _, room := range []wire.RoomID{resting, released, free} {
+		for _, room := range []wire.RoomID{resting, released, free, unknown} {
 			w.wantChoice(room, 0)
 			if !w.table.AwaitsStore(appA, room) {
 				t.Errorf("room %d does not await its store", room)
 			}
 		}
-		w.wantChoice(unknown, wrong)
-		w.rest(w.place(unknown, wrong), 5000)
-		w.stop(wrong)
 		rolledBack := w.start("", rightStore)
 		for _, room := range []wire.RoomID{resting, released, free, unknown} {
 			w.wantChoice(room, rolledBack)
@@ -125,10 +122,9 @@ func TestRoomThatNeverExistedLeavesNoMemo(t *testing.T) {
 		epoch := w.mustApply(&Create{App: appA, Room: room, Backend: first, Mode: TentativeRow}).Epoch
 		w.mustApply(&Remove{appA, room, epoch})
 	}
-	w.stop(first)
-	wrong := w.start("", wrongStore)
-	w.wantChoice(1, 0)
-	w.wantChoice(2, wrong)
+	if memos := w.table.state.Load().appIndex.find(appA).memos; len(memos) != 1 || memos[1].store != rightStore {
+		t.Errorf("got the memos %+v", memos)
+	}
 }
 
 func TestBackendThatTookNoRoomDoesNotDecideTheAppsStore(t *testing.T) {
@@ -291,7 +287,7 @@ func tableWithMemos(t testing.TB) *Table {
 func TestSnapshotWithMemosGolden(t *testing.T) {
 	table := tableWithMemos(t)
 	checkGolden(t, "snapshot-memos", hex.EncodeToString(snapshotOf(t, table))+"\n")
-	want := Needs{Version: "2", Required: true, ReservedUntil: 9000, Store: rightStore, AppStore: rightStore}
+	want := Needs{Version: "2", Required: true, ReservedUntil: 9000}
 	if got := restoreGolden(t, "snapshot-memos").Needs(appA, 1); got != want {
 		t.Errorf("got %+v", got)
 	}

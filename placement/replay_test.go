@@ -99,6 +99,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 			&SetProfile{uint8(r.IntN(2))}, &FinishProfile{}, &PutRoute{Route{Host: name, App: app, Rules: []string{node}}}, &DeleteRoute{app, name},
 			&FillStore{b.ID, store}, &AdoptStore{app, b.ID}, &ReserveVersion{app, room, row.Epoch, 9}, &CancelReminder{app, room},
 			&SetRoles{app, uint64(r.IntN(2)), r.IntN(2) == 0, []BackendRole{{b.ID, Role(r.IntN(3))}}}, &PrepareBackends{app, r.IntN(2) == 0, []string{name}},
+			&ReportStore{b.ID, wire.StoreFault(r.IntN(4)), uint32(r.IntN(9))}, &RegisterUnchecked{RegisterStored{RegisterAttempt{versioned, 0}, store}},
 			&Abandon{app, room, row.Epoch}, &ReportFailure{app, room, row.Epoch, wire.HandlerMessage})
 	}
 	return pick(&DeleteApp{app, version}, &BindNode{node, [32]byte{1}}, &Revoke{node, 3}, &Exclude{node}, unbind, unbind,

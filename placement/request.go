@@ -83,6 +83,7 @@ type RegisterRequest struct {
 	Region      string
 	Version     string          // version of the backend's program; ignored below VersionsLevel
 	Store       wire.StoreID    // ignored below MemosLevel
+	IsUnchecked bool            // the store may be foreign or outdated; ignored below StoreMarksLevel
 	Capacity    uint32          // preferred number of rooms, or 0
 	Login       json.RawMessage // optional, at most MaxLogin bytes
 	Holds       []wire.Held     // rooms that a native backend has in memory

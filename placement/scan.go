@@ -68,7 +68,7 @@ func (t *Table) UnscannedBackends() map[wire.AppID][]Backend {
 			continue
 		}
 		for _, slot := range e.live {
-			if b := c.backends.get(slot); b.IsUsable() && e.isScannable(b.Store) && e.scans[b.Store].State <= ScanRunning {
+			if b := c.backends.get(slot); b.IsUsable() && b.StoreFault == wire.StoreSound && e.isScannable(b.Store) && e.scans[b.Store].State <= ScanRunning {
 				backends[e.id] = append(backends[e.id], c.backend(slot))
 			}
 		}

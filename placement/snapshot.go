@@ -251,6 +251,9 @@ func (a *snapshotApp) layout(c *codec, level uint16) {
 	if level >= StandbyLevel {
 		c.u64(&a.rollout).prepared(&a.prepared)
 	}
+	if level >= StoreMarksLevel {
+		c.u32(&a.storeGeneration)
+	}
 }
 
 func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
@@ -290,6 +293,9 @@ func (b *Backend) layout(c *codec, app *uint32, level uint16) {
 	}
 	if level >= StandbyLevel {
 		c.bool(&b.Standby)
+	}
+	if level >= StoreMarksLevel {
+		c.storeFault(&b.StoreFault)
 	}
 }
 

@@ -271,6 +271,8 @@ var commandsByKind = map[Kind]func() Command{
 	KindAdoptStore:        func() Command { return new(AdoptStore) },
 	KindReserveVersion:    func() Command { return new(ReserveVersion) },
 	KindCancelReminder:    func() Command { return new(CancelReminder) },
+	KindRegisterUnchecked: func() Command { return new(RegisterUnchecked) },
+	KindReportStore:       func() Command { return new(ReportStore) },
 	KindBeginScan:         func() Command { return new(BeginScan) },
 	KindRecordScan:        func() Command { return new(RecordScan) },
 	KindTransfer:          func() Command { return new(Transfer) },

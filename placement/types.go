@@ -40,6 +40,7 @@ type Backend struct {
 	Version     string       // version of the backend's program, or empty
 	Capacity    uint32       // preferred number of rooms, or 0 if undeclared
 	Store       wire.StoreID // 0 without a store, and below MemosLevel
+	StoreFault  wire.StoreFault
 	Node        wire.LeaseID
 	Gen         wire.Gen // starts at 1 and increases each time the backend reattaches
 	Draining    bool     // the backend gets no new rooms
@@ -171,6 +172,8 @@ type App struct {
 	// Store identifies the app's store: that of its first backend that had a store and took a room, unless AdoptStore has changed it. It is
 	// 0 before then.
 	Store wire.StoreID
+	// StoreGeneration is the highest generation that a backend has reported for Store. A copy with a lower one is outdated.
+	StoreGeneration uint32
 }
 
 // HasSecret reports in constant time whether the app has a secret with the given SHA-256 hash.

@@ -447,6 +447,8 @@ func (att *attachment) Noticed(n tunnel.Notice) {
 		att.reportActivity(n.Room, n.Epoch)
 	case tunnel.AskCheck:
 		att.answerCheck(n)
+	case tunnel.StoreTerms:
+		att.receiveStoreTerms(n)
 	case tunnel.StopProcess:
 		att.stopProcess(n.Room, n.Epoch)
 	case tunnel.NotePart:

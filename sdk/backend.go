@@ -60,7 +60,7 @@ type Backend struct {
 	stepper     stepping.Driver      // runs the ticks in a test, or is nil; Run sets it before the first room exists
 	postWatcher stepping.PostWatcher // nil outside the test kit; set like stepper
 	agent       *agenthooks.Hooks    // nil unless an agent runs a process for each room; set like stepper
-	guard       *commit.Guard        // nil without a store, or with GuardOff; set like stepper
+	ownership   *commit.Ownership    // nil without a store; set like stepper
 
 	isCopy     bool        // the Backend belongs to a rehearsal; never changes
 	isHindered atomic.Bool // the rehearsal's room has tried a fetch that a copy may not make
@@ -132,8 +132,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 
 // Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, Run calls
 // [Backend.FinishRequests], closes the tunnel, calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an
-// error if BackendConfig.Store is unusable at the start or in use by another cluster, or if the node permanently rejects
-// the backend.
+// error if BackendConfig.Store is unusable at the start, or if the node permanently rejects the backend.
 func (b *Backend) Run(ctx context.Context) error {
 	err := b.checkStore(ctx)
 	if ctx.Err() != nil {
@@ -149,22 +148,22 @@ func (b *Backend) Run(ctx context.Context) error {
 	b.connector.host = fakenet.HostOf(ctx)
 	stepping.OfferHurry(ctx, b.hurryPosts)
 
-	serving, stop := context.WithCancelCause(context.WithoutCancel(ctx))
-	defer stop(nil)
-	defer context.AfterFunc(ctx, func() {
-		b.FinishRequests()
-		stop(nil)
-	})()
-	b.guard = b.newGuard(stop)
-	if b.guard != nil {
-		defer b.guard.Leave()
+	if b.store != nil {
+		b.ownership = commit.NewOwnership(ctx, b.store)
+		defer b.ownership.Leave()
 	}
 
-	err = b.run(serving)
-	if cause := context.Cause(serving); errors.Is(cause, ErrStoreInUse) {
-		return cause
-	}
-	return err
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	ownership := b.ownership
+	defer context.AfterFunc(ctx, func() {
+		b.FinishRequests()
+		if ownership != nil && b.attached.Load() != nil {
+			ownership.RaiseLast()
+		}
+		stop()
+	})()
+	return b.run(serving)
 }
 
 // run dials the nodes in turn with a backoff, and serves each tunnel until it ends. It returns nil when ctx ends, and an error when a node
@@ -184,6 +183,7 @@ func (b *Backend) run(ctx context.Context) error {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
 		b.workers.Go(func() { b.store.Run(ctx, b.Rooms) })
+		b.workers.Go(func() { b.ownership.Run(ctx) })
 	}
 
 	retry := newDialSchedule(b.cfg.Addrs, b.cfg.InOrder)
@@ -236,9 +236,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *dialSchedule) 
 // serve resumes the rooms on a registered tunnel, runs them until the tunnel ends, and then suspends them. It calls OnAttached before and
 // OnDetached after, and looks for a replacement of the tunnel meanwhile. It returns that replacement, if any, and why the tunnel has ended.
 func (b *Backend) serve(ctx context.Context, a *registered, retry *dialSchedule) (next *registered, err error) {
-	if b.guard != nil {
-		b.guard.Enter(ctx, a.Cluster())
-	}
+	b.askForStoreTerms(a.Attachment)
 	att := newAttachment(b, a)
 	b.resumeRooms(att)
 	b.attached.Store(att)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -88,8 +87,6 @@ type BackendConfig struct {
 	Store store.Bucket
 	// NoStore declares that Handlers.Save writes to storage of the program's own. A backend with that handler needs Store or NoStore.
 	NoStore bool
-	// StoreGuard says when the backend keeps other clusters out of Store.
-	StoreGuard StoreGuard
 	// SaveEvery is the least time between two commits of a room. A crash loses the changes since the last one, and acknowledgements
 	// wait for the next. Requests, alarms, moves and stops commit at once, and so does a client that flushes, closes or has
 	// 16 KiB of unacknowledged messages. By default, a reliable message commits at once, and any other change within a second.
@@ -156,9 +153,6 @@ func (cfg *BackendConfig) complete(ks kinds) error {
 func (cfg *BackendConfig) checkStoreOptions(ks kinds) error {
 	if err := ks.checkSave(); err != nil && cfg.Store != nil {
 		return err
-	}
-	if !slices.Contains([]StoreGuard{"", GuardAlways, GuardActive, GuardOff}, cfg.StoreGuard) {
-		return fmt.Errorf("sdk: BackendConfig.StoreGuard must be GuardAlways, GuardActive or GuardOff, got %q", cfg.StoreGuard)
 	}
 	for name, d := range map[string]time.Duration{"ReleaseAfter": cfg.ReleaseAfter, "SaveEvery": cfg.SaveEvery, "PauseAfter": cfg.PauseAfter} {
 		if d < 0 || d > 0 && cfg.Store == nil {

@@ -26,6 +26,7 @@ import (
 type registrant interface {
 	keptRooms() []tunnel.KeptRoom
 	loadReport() tunnel.Load
+	storeHint() wire.StoreHint
 }
 
 // connector opens a backend's tunnels: it dials a node and registers the backend there. Backend.run owns it, and lends it to the goroutine
@@ -116,6 +117,7 @@ func (c *connector) registerAt(ctx context.Context, d dial.Result[net.Conn], rou
 	c.reg.Serial++
 	reg := c.reg
 	reg.KeptRooms = c.backend.keptRooms()
+	reg.StoreHint = c.backend.storeHint()
 	reg.Grace = c.grace.next()
 	c.secret.apply(&reg)
 	c.region.apply(&reg, d.Remote, roundTrip)

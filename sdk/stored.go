@@ -154,6 +154,9 @@ func (b *Backend) storeHealth() Health {
 	if b.store == nil {
 		return Healthy
 	}
+	if b.ownership != nil && b.ownership.IsRejected() {
+		return Failed
+	}
 	return Health(b.store.Health())
 }
 

@@ -139,9 +139,9 @@ func refusalCode(err error) wire.Code {
 	return wire.CodeProtocol
 }
 
-// maxExtras is the most entries in a backend's list of rooms that do not describe a room. They carry the backend's store, the number of
+// maxExtras is the most entries in a backend's list of rooms that do not describe a room. They carry the backend's store and its mark, the number of
 // its attempt to register, and its grace period (wire.Extras).
-const maxExtras = 3
+const maxExtras = 5
 
 func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 	var f wire.Frame
@@ -188,6 +188,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	rooms, extras := wire.CutExtras(rooms)
 	reg.KeptRooms = rooms
 	reg.Store = extras.Store
+	reg.StoreHint = extras.Hint
 	reg.Serial = extras.Attempt
 	reg.Grace = graceOf(extras.GraceMs)
 	return reg, credit, err

@@ -104,7 +104,7 @@ func backendHello(reg *Registration) wire.Hello {
 }
 
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
-	rooms := wire.WithExtras(reg.KeptRooms, wire.Extras{Store: reg.Store, Attempt: reg.Serial, GraceMs: graceMs(reg.Grace)})
+	rooms := wire.WithExtras(reg.KeptRooms, wire.Extras{Store: reg.Store, Attempt: reg.Serial, GraceMs: graceMs(reg.Grace), Hint: reg.StoreHint})
 	body := wire.RegisterBody{
 		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(rooms)), Credit: window,
 		MaxMessage: uint32(c.cfg.MaxMessage),

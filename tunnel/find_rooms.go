@@ -29,16 +29,14 @@ const writeProbeRetry = 2 * time.Second
 // roomSearch passes a backend's answers about the rooms in its store to the node's calls that wait for them. After init, it is safe for
 // concurrent use.
 type roomSearch struct {
-	supported     bool              // both ends have wire.FeatureFindRooms; constant
-	found         chan []StoredRoom // keeps one answer that the node has not taken yet; further ones are dropped
-	storeAnswered chans.Signal      // fires at each answer for probeRoom, which never reaches found
-	writeAnswered chans.Signal      // likewise for wire.WriteProbeRoom
-	onlyReads     atomic.Bool       // the backend has answered that probe without writing
+	supported     bool         // both ends have wire.FeatureFindRooms; constant
+	storeAnswered chans.Signal // fires at each answer for probeRoom
+	writeAnswered chans.Signal // likewise for wire.WriteProbeRoom
+	onlyReads     atomic.Bool  // the backend has answered that probe without writing
 }
 
 func (s *roomSearch) init(features wire.Features) {
 	s.supported = features&wire.FeatureFindRooms != 0
-	s.found = make(chan []StoredRoom, 1)
 }
 
 func (s *roomSearch) handleAnswer(f *wire.Frame) error {
@@ -56,8 +54,6 @@ func (s *roomSearch) handleAnswer(f *wire.Frame) error {
 	case len(rooms) == 1 && rooms[0].Room == wire.WriteProbeRoom:
 		s.onlyReads.Store(rooms[0].Epoch == 0)
 		s.writeAnswered.Broadcast()
-	default:
-		chans.TrySend(s.found, rooms)
 	}
 	return nil
 }
@@ -100,8 +96,6 @@ func (t *native) FindRooms(rooms []StoredRoom) {
 		t.Flush()
 	}
 }
-
-func (t *native) FoundRooms() <-chan []StoredRoom { return t.search.found }
 
 // OnFindRooms makes Run call find with each list of rooms that the node looks for. find must not block. Call OnFindRooms before Run.
 func (a *Attachment) OnFindRooms(find func(rooms []StoredRoom)) { a.findRooms = find }

@@ -39,7 +39,6 @@ func (t *legacy) AnswerPost(PostTry, wire.PostResult)       {}
 func (t *legacy) SendTrace(Trace)                           {}
 func (t *legacy) SendNotice(Notice)                         {}
 func (t *legacy) FindRooms([]StoredRoom)                    {}
-func (t *legacy) FoundRooms() <-chan []StoredRoom           { return nil }
 func (t *legacy) ProbeStore(context.Context) error          { return nil }
 func (t *legacy) ProbeWrites(context.Context) error         { return nil }
 

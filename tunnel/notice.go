@@ -96,6 +96,27 @@ func (n Checked) asTrace() Trace {
 	return Trace{Kind: wire.TraceChecked, Room: n.Room, Index: n.Number, Code: uint16(n.Outcome), User: string(n.Body)}
 }
 
+// StoreReport is a backend's notice of what it has found in its store. It needs wire.MoreStoreTerms. The response is StoreTerms.
+type StoreReport struct {
+	Number     uint64
+	Fault      wire.StoreFault
+	Generation uint32 // the store's, or 0 unless the backend has raised it
+}
+
+func (n StoreReport) asTrace() Trace {
+	return Trace{Kind: wire.TraceStoreReport, Index: n.Number, Code: uint16(n.Fault), Epoch: wire.Epoch(n.Generation)}
+}
+
+// StoreTerms is a node's response to the StoreReport with the same Number.
+type StoreTerms struct {
+	Number uint64
+	Terms  wire.StoreTerms
+}
+
+func (n StoreTerms) asTrace() Trace {
+	return Trace{Kind: wire.TraceStoreTerms, Index: n.Number, User: string(n.Terms.Append(nil))}
+}
+
 // ProcessReport is an agent's report on a room's process: which process, the kind of news, and its details. It needs
 // wire.FeatureProcesses, as do all notices below.
 type ProcessReport struct {
@@ -195,6 +216,15 @@ func noticeIn(t Trace) Notice {
 		return decodeAskCheck(t)
 	case wire.TraceChecked:
 		return Checked{Room: t.Room, Number: t.Index, Outcome: wire.CheckOutcome(t.Code), Body: []byte(t.User)}
+
+	case wire.TraceStoreReport:
+		if t.Code <= uint16(wire.StoreOutdated) {
+			return StoreReport{Number: t.Index, Fault: wire.StoreFault(t.Code), Generation: uint32(t.Epoch)}
+		}
+	case wire.TraceStoreTerms:
+		if terms, err := wire.DecodeStoreTerms([]byte(t.User)); err == nil {
+			return StoreTerms{Number: t.Index, Terms: terms}
+		}
 
 	case wire.TraceProcess:
 		return ProcessReport{Room: t.Room, Epoch: t.Epoch, News: wire.ProcessNews(t.Code), Process: t.Index, Body: t.User}

@@ -8,8 +8,8 @@ import (
 
 // These are the wire.MoreFeatures that a node and a backend list in their Offer frames.
 const (
-	nodeOffer    = wire.MoreRetries | wire.MoreFetch | wire.MorePostRegions
-	backendOffer = wire.MoreRetries | wire.MoreFetch | wire.MorePostRegions
+	nodeOffer    = wire.MoreRetries | wire.MoreFetch | wire.MorePostRegions | wire.MoreStoreTerms
+	backendOffer = wire.MoreRetries | wire.MoreFetch | wire.MorePostRegions | wire.MoreStoreTerms
 )
 
 func offerFrame(features wire.MoreFeatures) *wire.Frame {
@@ -17,7 +17,11 @@ func offerFrame(features wire.MoreFeatures) *wire.Frame {
 }
 
 func nodeOfferFrame(cluster wire.Incarnation) *wire.Frame {
-	return &wire.Frame{Type: wire.Offer, Payload: wire.AppendNodeOffer(nil, nodeOffer, cluster)}
+	offer := nodeOffer
+	if cluster == (wire.Incarnation{}) { // only a cluster has terms
+		offer &^= wire.MoreStoreTerms
+	}
+	return &wire.Frame{Type: wire.Offer, Payload: wire.AppendNodeOffer(nil, offer, cluster)}
 }
 
 func (t *native) cluster() wire.Incarnation {

@@ -74,6 +74,8 @@ type Registration struct {
 	ExistingApp bool
 	// Store is the ID of a native backend's store, or 0.
 	Store wire.StoreID
+	// StoreHint is what a native backend has last read in that store.
+	StoreHint wire.StoreHint
 	// Grace is the grace period for which a native backend asks, or 0. The tunnel's leases end within it.
 	Grace time.Duration
 	// Login is the login configuration in the legacy JSON form, or nil.
@@ -148,8 +150,6 @@ type nativeCalls interface {
 	// FindRooms asks the backend for the last epochs that its store has of up to wire.MaxFindRooms rooms. It does nothing if the backend
 	// is too old, or has no store.
 	FindRooms(rooms []StoredRoom)
-	// FoundRooms returns the channel of the backend's answers to FindRooms. It buffers one answer, and further ones are dropped.
-	FoundRooms() <-chan []StoredRoom
 	// ProbeStore asks the backend to look up a missing room in its store, and waits for the answer or the end of the context. It returns nil
 	// at once if the backend is too old, or has no store.
 	ProbeStore(context.Context) error

@@ -334,6 +334,9 @@
 // During a rollout, O sends TraceAskCheck, and B answers each one with TraceChecked. Check describes that exchange. A scan of the
 // store uses the same frames, with CheckStore and CheckScan.
 //
+// With MoreStoreTerms, B sends TraceStoreReport after each registration and each change of its store's mark. O responds with
+// TraceStoreTerms once the table has the report, and stays silent if it cannot commit it.
+//
 // With FeatureProcesses, a room that B has accepted but cannot start tries another backend. TraceNote describes that exchange.
 //
 // With FeatureActivity, O sends TraceAskActivity when an operator looks at a room. B answers each one at once with TraceActivity,

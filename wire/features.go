@@ -100,6 +100,8 @@ const (
 	MoreFetch MoreFeatures = 1 << 1
 	// MorePostRegions allows PostRequest.Region.
 	MorePostRegions MoreFeatures = 1 << 2
+	// MoreStoreTerms allows the kinds TraceStoreReport and TraceStoreTerms.
+	MoreStoreTerms MoreFeatures = 1 << 3
 )
 
 // Append appends the feature bits to dst as the payload of an Offer frame, in as few bytes as they need. The lowest bits come first, so

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -22,4 +23,16 @@ func (c *adoptStoreCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 			writeRow(t, "The store's scan for alarms and unsent posts is "+backend.StoreScan.State+"; see storeScan in 'trunkline backends --json'.")
 		}
 	})
+}
+
+// explainStoreProblem says why a backend gets no room, and what to do.
+func explainStoreProblem(b admin.Backend) string {
+	problem := "it lacks its app's store"
+	switch b.StoreProblem {
+	case admin.StoreForeign:
+		problem = "its store belongs to another cluster"
+	case admin.StoreOutdated:
+		problem = "its store is an outdated copy"
+	}
+	return fmt.Sprintf("Backend %d gets no room, because %s. Correct its store, or run 'trunkline apps adopt-store %[1]d'.", b.ID, problem)
 }

@@ -35,6 +35,11 @@ func (c *backendsCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 			writeRow(t, b.ID, names(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
 				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"), orDash(b.Version))
 		}
+		for _, b := range list {
+			if b.OtherStore {
+				writeRow(t, explainStoreProblem(b))
+			}
+		}
 	})
 }
 

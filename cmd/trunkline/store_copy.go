@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/storecopy"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -24,12 +25,13 @@ type storeCopyCommand struct {
 	ToRegion string `help:"Region of the target's S3 bucket, as for --region." placeholder:"REGION"`
 	Move     bool   `help:"Whether the target replaces the source, which no backend can use afterwards."`
 	Restore  bool   `help:"Whether the target becomes a new store for backends, while the source stays as it is."`
+	Force    bool   `help:"Whether --move ignores backends that have not left the source, as after a crash."`
 	Parallel int    `help:"Number of rooms to copy at once, and of connections to a database, from 1 to 256." placeholder:"N" default:"16"`
 	outputFlags
 }
 
 func (*storeCopyCommand) Help() string {
-	return `Without --move or --restore, the target is a backup, on which no backend starts. The source may be in use.
+	return `Without --move or --restore, the target is a backup, on which no backend starts. The source may be in use, except for --move.
 From PostgreSQL, the copy is one snapshot. From a directory or S3, it is consistent only if the backends are stopped.
 Repeat a command to resume it, or to bring a backup up to date.
 
@@ -73,6 +75,9 @@ func (c *storeCopyCommand) copy(ctx context.Context, w *cli, source, target list
 	job := storecopy.Copy{
 		Source: source, Target: target, Mode: c.mode(), Parallel: c.Parallel, OnProgress: progressPrinter(w.stderr), OnWarning: w.warn,
 	}
+	if !c.Force {
+		job.RequireUnused = func(ctx context.Context) error { return requireNoBackend(ctx, source, wire.Incarnation{}, forceAdvice) }
+	}
 	if dir, isDir := target.(store.Dir); isDir {
 		job.Target = targetDir{dir, c.To, source}
 	}
@@ -110,6 +115,8 @@ func (c *storeCopyCommand) locations() (from, to storeLocation, err error) {
 	switch {
 	case c.Move && c.Restore:
 		err = usageErrorf("--move and --restore are mutually exclusive; remove one")
+	case c.Force && !c.Move:
+		err = usageErrorf("--force applies only to --move; remove it")
 	case c.Parallel < 1 || c.Parallel > maxParallelRooms:
 		err = usageErrorf("invalid --parallel: must be from 1 to %d", maxParallelRooms)
 	case c.Store == "" || c.To == "": // an unset variable must not stand for the current directory

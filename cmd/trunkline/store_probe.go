@@ -2,15 +2,18 @@ package main
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/trunkline-edge/trunkline/internal/protocol/claims"
+	"github.com/trunkline-edge/trunkline/internal/protocol/storemarks"
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
 )
+
+const forceAdvice = "If that backend has crashed or its host is lost, add --force"
 
 type storeProbeCommand struct {
 	storeFlags
@@ -18,31 +21,39 @@ type storeProbeCommand struct {
 }
 
 func (*storeProbeCommand) Help() string {
-	return `It needs write access, changes no room, and finds only backends that guard their store.`
+	return `It only reads. A backend that has crashed on another host counts as running until its cluster starts the next one.`
 }
 
 func (c *storeProbeCommand) Run(ctx context.Context, _ *cli) error {
+	var except wire.Incarnation
+	digits, err := hex.DecodeString(c.Except)
+	if err != nil || c.Except != "" && len(digits) != len(except) {
+		return usageErrorf("invalid --except: want 32 hexadecimal digits; see 'trunkline status --json'")
+	}
+	copy(except[:], digits)
+
 	bucket, err := c.location().open(ctx)
 	if err != nil {
 		return err
 	}
 	defer closeBucket(bucket)
-	return requireNoBackend(ctx, bucket, c.Except)
+	return requireNoBackend(ctx, bucket, except, "If that backend has crashed or its host is lost, run 'trunkline store set-aside --force' first")
 }
 
-// requireNoBackend keeps a command that was given another cluster's store from taking that cluster's rooms away.
-func requireNoBackend(ctx context.Context, bucket store.Bucket, exceptCluster string) error {
-	found, err := claims.List(ctx, bucket)
+// requireNoBackend keeps a command from taking the rooms of a running game away. advice ends the error.
+func requireNoBackend(ctx context.Context, bucket store.Bucket, except wire.Incarnation, advice string) error {
+	_, files, err := storemarks.Read(ctx, bucket)
 	if failure, ok := errors.AsType[*pgconn.PgError](err); ok && failure.Code == undefinedTable {
 		return nil
 	} else if err != nil {
 		return err
 	}
 
-	outcome, err := claims.Probe(ctx, bucket, slices.DeleteFunc(found, func(c claims.Claim) bool { return c.Cluster == exceptCluster }))
-	if live := outcome.Live; live != nil {
+	user, err := files.FindUser(ctx, bucket, wire.StoreTerms{Incarnation: except})
+	if user != nil {
 		return fmt.Errorf("the store is in use: a backend on the host %q serves the cluster %s; "+
-			"if that is another environment, use another store or DATABASE_URL. Otherwise, stop its backends first", live.Host, live.ShortCluster())
+			"if that is another environment, use another store or DATABASE_URL. Otherwise, stop its backends first. %s",
+			user.Host, storemarks.Short(user.Incarnation), advice)
 	}
 	return err
 }

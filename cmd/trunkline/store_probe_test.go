@@ -1,49 +1,56 @@
 package main
 
 import (
-	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 
-	"github.com/trunkline-edge/trunkline/internal/base/chans"
-	"github.com/trunkline-edge/trunkline/internal/protocol/claims"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 var production, staging = strings.Repeat("a", 32), strings.Repeat("b", 32)
 
-const usedByProduction = "the store is in use: .* serves the cluster aaaaaaaaaaaa"
+const usedByProduction = "the store is in use: .*fra.* serves the cluster aaaaaaaaaaaa"
 
-// holdClaim responds to probes as a backend does. After crash, the claim stays.
-func holdClaim(t *testing.T, dir, cluster string) (crash func()) {
-	claim := claims.Claim{Cluster: cluster, Backend: strings.Repeat("1", 16)}
-	testenv.Check(t, claim.Write(t.Context(), store.Dir(dir), false))
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		for chans.Sleep(ctx, claims.RespondInterval) { // polls, as a backend does
-			if claim.IsProbed(ctx, store.Dir(dir)) {
-				_ = claim.Write(ctx, store.Dir(dir), false)
-			}
-		}
-	}()
-	return cancel
+// addBackend writes the file of a backend on another host.
+func addBackend(t *testing.T, dir, kind, cluster string) (stop func()) {
+	name := kind + "-" + cluster + "-" + strings.Repeat("1", 16)
+	testenv.Check(t, store.Dir(dir).Create(t.Context(), "store", name, []byte(`{"host":"fra"}`)))
+	return func() { testenv.Check(t, store.Dir(dir).Delete(t.Context(), "store", name)) }
 }
 
 func TestStoreProbeFindsTheBackendsOfOtherClusters(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	for _, kind := range []string{"running", "claim"} {
 		dir := newStoreWithARoom(t)
 		runStore(t, exitOK, dir, "probe")
-		crash := holdClaim(t, dir, production)
+		stop := addBackend(t, dir, kind, production)
 		expectMatch(t, runStore(t, exitFailed, dir, "probe"), usedByProduction)
 		expectMatch(t, runStore(t, exitFailed, dir, "probe", "--except", staging), usedByProduction)
 		runStore(t, exitOK, dir, "probe", "--except", production)
+		runStore(t, exitUsage, dir, "probe", "--except", production[:12])
+		stop()
+		runStore(t, exitOK, dir, "probe")
+	}
+}
 
-		holdClaim(t, dir, staging) // it has got in during an outage
-		expectMatch(t, runStore(t, exitFailed, dir, "probe", "--except", staging), usedByProduction)
-		crash()
-		runStore(t, exitOK, dir, "probe", "--except", staging)
-	})
+// Rule 39.9: A store moves only after its backends have stopped.
+func TestMoveLeavesAStoreInUseAlone(t *testing.T) {
+	t.Parallel()
+	dir, target := newStoreWithARoom(t), filepath.Join(t.TempDir(), "target")
+	addBackend(t, dir, "running", production)
+	expectMatch(t, runStore(t, exitFailed, dir, "copy", "--to", target, "--move"), usedByProduction+".*--force")
+	if _, err := store.Check(t.Context(), store.Dir(dir)); err != nil {
+		t.Errorf("the source is closed: %v", err)
+	}
+	if _, err := os.Stat(target); err == nil {
+		t.Error("the command has created the target")
+	}
+
+	runStore(t, exitOK, dir, "copy", "--to", target)
+	runStore(t, exitOK, dir, "copy", "--to", target, "--move", "--force")
+	runStore(t, exitOK, dir, "copy", "--to", target, "--move") // a repeated move ignores the crashed backend too
+	runStore(t, exitOK, target, "probe")
 }

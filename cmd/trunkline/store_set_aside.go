@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // setAsideSQL deletes and inserts, because a backend's role needs no UPDATE privilege.
@@ -21,11 +22,12 @@ const setAsideSQL = `WITH moved AS (DELETE FROM %[1]s WHERE prefix = $1 RETURNIN
 type storeSetAsideCommand struct {
 	storeFlags
 	ToPrefix string `help:"Unused prefix that the store gets." placeholder:"PREFIX" required:""`
+	Force    bool   `help:"Whether to ignore backends that have not left the store, as after a crash."`
 	outputFlags
 }
 
 func (*storeSetAsideCommand) Help() string {
-	return `Stop the store's backends first: the command fails if one responds. The change is atomic, and a prefix that is empty already is not an error.`
+	return `Stop the store's backends first: the command fails while one uses it. The change is atomic, and a prefix that is empty already is not an error.`
 }
 
 func (c *storeSetAsideCommand) Run(ctx context.Context, w *cli) error {
@@ -40,7 +42,10 @@ func (c *storeSetAsideCommand) Run(ctx context.Context, w *cli) error {
 	}
 
 	var files int64
-	if err = requireNoBackend(ctx, database, ""); err == nil {
+	if !c.Force {
+		err = requireNoBackend(ctx, database, wire.Incarnation{}, forceAdvice)
+	}
+	if err == nil {
 		files, err = setAside(ctx, database, c.ToPrefix)
 	}
 	if failure, ok := errors.AsType[*pgconn.PgError](err); ok && failure.Code == undefinedTable {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -43,10 +44,10 @@ func askOwnerNodes(ctx context.Context, client *admin.Client, app appID, backend
 // tunnelState returns a word for a backend's state, such as "up" or "draining". Call askOwnerNodes first, or it may be "unknown".
 func tunnelState(b admin.Backend) string {
 	switch {
+	case b.OtherStore:
+		return string(cmp.Or(b.StoreProblem, admin.StoreOther))
 	case b.Health != "":
 		return b.Health
-	case b.OtherStore:
-		return "other-store"
 	case b.Standby:
 		return "standby"
 	case b.Draining:

@@ -50,7 +50,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t, fmt.Sprintf("It requires a backend with version %q.", version))
 	}
 	if e.Room.AwaitsStore {
-		writeRow(t, "No backend has its store. Correct the backends' store, or run 'trunkline apps adopt-store'.")
+		writeRow(t, "No backend has its store. See 'trunkline backends'. Correct their store, or run 'trunkline apps adopt-store BACKEND'.")
 	}
 	if e.Room.Crash != nil {
 		writeRow(t, describeCrash(*e.Room.Crash))

@@ -215,6 +215,10 @@ func (o *Owner) newTunnel(p Process, reg *tunnel.Registration, conn tunnel.Tunne
 	t.stalls = stallReports{conn: c}
 	t.activity = activityQuestions{conn: c, open: map[assignment]*activityQuestion{}}
 	t.checks = newCheckRelay(c)
+	t.storeTerms.conn = c
+	if reg.StoreHint.IsSet {
+		t.storeTerms.fault = wire.StoreUnchecked
+	}
 	t.failures = failureReports{conn: c, inFlight: map[wire.RoomID]chan struct{}{}, recent: map[failure]bool{}}
 	t.starts = startReports{tunnel: t, mover: o.unstartedMover}
 	t.starts.isProven.Store(len(reg.KeptRooms) > 0)

@@ -166,7 +166,7 @@ func (r *registrar) requestFor(p Process, reg *tunnel.Registration) placement.Re
 	previous, _ := lookupProcess(r.env.Table, p)
 	q := placement.RegisterRequest{
 		App: p.App, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Serial,
-		Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store,
+		Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store, IsUnchecked: isUnchecked(r.env, p.App, reg),
 		Region: placement.FoldRegion(r.regions.choose(p, reg, previous.Region, r.env.Config.Region)),
 		Secret: placement.SecretOf(string(reg.Secret)),
 	}

@@ -24,15 +24,16 @@ type Tunnel struct {
 	postRelay   // passes the rooms' posts to their targets
 	fetchRelay  // passes the rooms' HTTP requests to other rooms
 
-	failures failureReports    // commits the failures of handlers
-	loads    roomLoads         // decides to which callers a refusal of a room applies
-	starts   startReports      // moves the rooms whose processes fail to start
-	stalls   stallReports      // has the stalled rooms
-	activity activityQuestions // asks for the ticks and errors of rooms
-	checks   *checkRelay       // passes on the checks of a rollout
-	blocking blockingReports   // knows which call blocks the backend's process
-	byTrace  byTrace           // finds a room that crashes its backends
-	byAcks   byAcks            // finds a message that crashes backends which cannot be traced
+	failures   failureReports    // commits the failures of handlers
+	loads      roomLoads         // decides to which callers a refusal of a room applies
+	starts     startReports      // moves the rooms whose processes fail to start
+	stalls     stallReports      // has the stalled rooms
+	activity   activityQuestions // asks for the ticks and errors of rooms
+	checks     *checkRelay       // passes on the checks of a rollout
+	storeTerms storeTerms        // tells the backend which store it may use
+	blocking   blockingReports   // knows which call blocks the backend's process
+	byTrace    byTrace           // finds a room that crashes its backends
+	byAcks     byAcks            // finds a message that crashes backends which cannot be traced
 
 	// These fields are constant before any room uses the tunnel.
 	RemoteAddr string
@@ -305,8 +306,7 @@ func (t *Tunnel) Leaving() {
 func (t *Tunnel) warnOfOtherStore() {
 	app, _ := t.env.Table.App(t.backend.App)
 	differs := app.Store != t.store
-	message := "a backend and its app do not share a store, so it gets no stored room; correct its store, or run 'trunkline apps adopt-store'. " +
-		"If only the file store/id is new, it takes over by itself when the older backends have stopped"
+	message := "a backend and its app do not share a store, so it gets no room; correct its store, or run 'trunkline apps adopt-store'"
 	if app.Store == 0 {
 		differs = slices.ContainsFunc(t.owner.Tunnels(), func(other *Tunnel) bool {
 			return other.store != t.store && other.backend.App == app.ID
@@ -380,6 +380,8 @@ func (t *Tunnel) Noticed(n tunnel.Notice) {
 		t.owner.exceptions.set(&t.backendConn, n.Room, Exception{Function: n.Function, Epoch: n.Epoch, At: time.Now().Add(-n.Age)})
 	case tunnel.Checked:
 		t.checks.answered(n)
+	case tunnel.StoreReport:
+		t.storeTerms.reported(n)
 	case tunnel.ProcessReport:
 		t.confirmIfReady(n)
 		t.passProcessReport(n, t.owner.OnProcess)

@@ -1,12 +1,15 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
 	"math/rand/v2"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +22,8 @@ const idFolder, idName = "store", "id"
 // closedPrefix begins the text that 'trunkline store copy' puts in place of a store's ID to keep backends out. Check then fails with that
 // text, whose rest tells the operator what to do.
 const closedPrefix = "not for backends: "
+
+var markName, markID = regexp.MustCompile(`^cluster-\d{10}$`), regexp.MustCompile(`^[0-9a-f]{8}\b`)
 
 // Check verifies that a bucket can be read, written and listed and never overwrites a file, and returns its ID. The first check of a bucket
 // creates a random ID. If the bucket has a method Prepare(context.Context) error, as [Postgres] does, Check calls that first. It also
@@ -49,7 +54,7 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 
 	data, err := bucket.Read(ctx, idFolder, idName)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%08x\n", 1+rand.Uint32N(math.MaxUint32)))
+		err = createID(ctx, bucket)
 		if err == nil || errors.Is(err, fs.ErrExist) { // another backend may have been faster
 			data, err = bucket.Read(ctx, idFolder, idName)
 		}
@@ -78,6 +83,20 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 		return 0, errors.New("the file store/id is damaged; delete it, and start the backend again")
 	}
 	return wire.StoreID(id), nil
+}
+
+// createID writes the file store/id. If a cleanup has deleted only that file, the newest file store/cluster-* still begins with the ID.
+func createID(ctx context.Context, bucket Bucket) error {
+	files, _ := bucket.List(ctx, idFolder) // Create has the better error for an unusable store
+	id := fmt.Sprintf("%08x", 1+rand.Uint32N(math.MaxUint32))
+	if marks := slices.DeleteFunc(files, func(name string) bool { return !markName.MatchString(name) }); len(marks) > 0 {
+		mark, err := bucket.Read(ctx, idFolder, slices.Max(marks))
+		if err != nil {
+			return err
+		}
+		id = cmp.Or(markID.FindString(string(mark)), id)
+	}
+	return bucket.Create(ctx, idFolder, idName, []byte(id+"\n"))
 }
 
 func addAccessHint(err error) error {

@@ -35,12 +35,13 @@ func (h *describer) describeBackend(b placement.Backend) admin.Backend {
 
 	lease, held := h.cluster.Table().Lease(b.Node)
 	app, _ := h.cluster.Table().App(b.App)
+	problem := storeProblem(b, app)
 	return admin.Backend{
 		ID: uint64(b.ID), App: b.App.String(), BackendName: b.BackendName, Kind: kind, Region: b.Region, Capacity: b.Capacity,
 		NodeID: lease.Node, LeaseID: uint64(b.Node), Gen: uint32(b.Gen), Draining: b.Draining, Standby: b.Standby, Rooms: b.Rows,
 		Load: load, Connected: at.Connected, Elsewhere: held && lease.Node != h.node,
 		Remote: at.Remote, Version: cmp.Or(b.Version, at.Version), RTTMillis: millis(at.RTT), Queued: at.Queued, Health: health,
-		OtherStore: app.Store != 0 && b.Store != app.Store, GraceMillis: millis(at.Grace), StoreScan: h.describeScan(b),
+		OtherStore: problem != "", StoreProblem: problem, GraceMillis: millis(at.Grace), StoreScan: h.describeScan(b),
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/stores"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func (h *roomHandler) adoptStore(r *http.Request) (any, error) {
@@ -17,10 +19,11 @@ func (h *roomHandler) adoptStore(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := h.cluster.AdoptStore(r.Context(), backend.App, backend.ID); err != nil {
+	if err := stores.Adopt(r.Context(), h.cluster, backend); err != nil {
 		return nil, apiError(err)
 	}
 	h.log.Info("an operator gave an app another store", "app", backend.App.String(), "backend", uint64(backend.ID))
+	backend.StoreFault = wire.StoreSound
 	return h.describeBackend(backend), nil
 }
 
@@ -31,8 +34,21 @@ var scanStates = map[placement.ScanState]string{
 
 func (h *describer) describeScan(b placement.Backend) *admin.StoreScan {
 	scan, ok := h.cluster.Table().Scan(b.App, b.Store)
-	if !ok {
+	if !ok || b.StoreFault != wire.StoreSound {
 		return nil
 	}
 	return &admin.StoreScan{State: scanStates[scan.State], Rooms: scan.Rooms, Found: scan.Found, Skipped: scan.Skipped}
+}
+
+// storeProblem returns "" for a backend whose store is still unchecked, because that passes within moments.
+func storeProblem(b placement.Backend, app placement.App) admin.StoreProblem {
+	switch {
+	case b.StoreFault == wire.StoreForeign:
+		return admin.StoreForeign
+	case app.Store != 0 && b.Store != app.Store:
+		return admin.StoreOther
+	case b.StoreFault == wire.StoreOutdated:
+		return admin.StoreOutdated
+	}
+	return ""
 }

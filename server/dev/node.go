@@ -87,6 +87,7 @@ func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	cfg.ExemptLoopback = true
 	cfg.WaitForDebugger = true
 	cfg.NameCrashesOnly = true
+	cfg.OwnsNoStore = true
 	deps.Tunnel.LegacyIdle = 24 * time.Hour
 	deps.Tunnel.OnWrongPort = n.warnOfWrongPort
 

@@ -89,7 +89,7 @@ func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
 	}
 
 	hasTarget := slices.ContainsFunc(b.cluster.Loads.Candidates(b.app), func(c placement.Candidate) bool {
-		return c.IsUsable() && c.ReportedLoad < wire.LoadDegraded
+		return c.IsUsable() && !c.LacksStore && c.ReportedLoad < wire.LoadDegraded
 	})
 	if !hasTarget || b.cluster.Table().Level() < placement.TransferLevel {
 		return nil, errNoTarget

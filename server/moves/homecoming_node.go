@@ -73,8 +73,7 @@ func (l *localRooms) target(r awayRoom, among []wire.BackendID, arriving map[wir
 
 	row, _ := l.cluster.Table().Lookup(r.App, r.ID)
 	targets, _ := l.targets.homeTargetsAmong(candidates, placement.Room{App: r.App, Room: r.ID, Row: row}, r.home)
-	needs := l.cluster.Table().Needs(r.App, r.ID)
-	return targets.Choose(placement.Inputs{Needs: placement.Needs{Version: row.Version, AppStore: needs.AppStore}})
+	return targets.Choose(placement.Inputs{Needs: placement.Needs{Version: row.Version}})
 }
 
 func (l *localRooms) move(ctx context.Context, r awayRoom, to wire.BackendID) (awaitLoad func() error, err error) {

@@ -25,7 +25,6 @@ func (t targets) ChooseTarget(from placement.Backend, id wire.RoomID, row placem
 func (t targets) choose(from placement.Backend, id wire.RoomID, row placement.Row, lastResort bool, except []wire.BackendID) (placement.Backend, error) {
 	home := t.cluster.Table().Home(from.App, id)
 	in := placement.Inputs{Region: home.Region, Fallback: from.Region, Distances: t.cluster.Loads.Distances(), Taint: row.Taint, LastResort: lastResort}
-	in.Needs.AppStore = from.Store // only a preference, because --discard-state allows any store
 	if row.VersionRequired {
 		in.Version = row.Version
 	}
@@ -37,6 +36,8 @@ func (t targets) choose(from placement.Backend, id wire.RoomID, row placement.Ro
 	switch {
 	case found:
 		return to, nil
+	case len(others) > 0 && !slices.ContainsFunc(others, func(c placement.Candidate) bool { return !c.LacksStore }):
+		return to, errors.New("no other backend has the app's store; give all backends the same store, or run 'trunkline apps adopt-store'")
 	case in.Version != "":
 		return to, fmt.Errorf("no other backend with the required version %q can take rooms; start such a backend", in.Version)
 	default:
@@ -93,7 +94,6 @@ func (t targets) HomeTargets(r placement.Room, home string) (cluster.Candidates,
 // it returns the obstacle that excluded the last ones, such as a wrong version or no capacity.
 func (t targets) homeTargetsAmong(all cluster.Candidates, r placement.Room, home string) (cluster.Candidates, admin.Obstacle) {
 	table := t.cluster.Table()
-	from, _ := table.Backend(r.Backend)
 	isNative := func(c placement.Candidate) bool {
 		backend, _ := table.Backend(c.ID)
 		return backend.Native
@@ -106,7 +106,7 @@ func (t targets) homeTargetsAmong(all cluster.Candidates, r placement.Room, home
 		{admin.ObstacleNoBackend, func(c placement.Candidate) bool { return c.Region == home }},
 		{admin.ObstacleLegacy, isNative},
 		{admin.ObstacleVersion, func(c placement.Candidate) bool { return !r.VersionRequired || c.Version == r.Version }},
-		{admin.ObstacleStore, func(c placement.Candidate) bool { return from.Store == 0 || c.Store == from.Store }},
+		{admin.ObstacleStore, func(c placement.Candidate) bool { return !c.LacksStore }},
 		{admin.ObstacleDraining, func(c placement.Candidate) bool { return !c.Draining }},
 		{admin.ObstacleUnhealthy, func(c placement.Candidate) bool { return c.ReportedLoad < wire.LoadDegraded }},
 		{admin.ObstacleFull, func(c placement.Candidate) bool { return c.HasCapacity() }},

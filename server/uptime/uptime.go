@@ -123,11 +123,9 @@ func (c *Checker) backendsOf(id wire.AppID) (backends []placement.Backend) {
 		return nil
 	}
 	table := c.cluster.Table()
-	app, _ := table.App(id)
 	for _, candidate := range c.cluster.Loads.Candidates(id) {
 		b, exists := table.Backend(candidate.ID)
-		hasOtherStore := b.Store != 0 && app.Store != 0 && b.Store != app.Store
-		if exists && b.IsUsable() && candidate.ReportedLoad != wire.LoadFailed && !hasOtherStore {
+		if exists && b.IsUsable() && candidate.ReportedLoad != wire.LoadFailed && !candidate.LacksStore {
 			backends = append(backends, b)
 		}
 	}

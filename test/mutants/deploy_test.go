@@ -2,7 +2,7 @@ package mutants
 
 // deployMutants switch off the rules that keep a room's version and store.
 var deployMutants = []mutant{
-	{"a stored room needs its store", "placement/choose.go", " && in.Needs.AllowsStore(c.Store)", "", "placement", "OnlyABackendWithItsStore"},
+	{"a room needs its app's store", "placement/choose.go", " && !c.LacksStore", "", "placement", "OnlyABackendWithItsStore"},
 	{"a registration names its store", "edge/owner/register.go", " Store: reg.Store,", "", "edge", "WaitsForTheRoomsStore"},
 	{"a store is recorded after an upgrade", "edge/owner/tunnel.go", "t.owner.rowKeeper.fillStore(&t.backendConn)", "", "edge", "WaitsForTheRoomsStore"},
 	{"no wake runs without the store", "server/alarms/queue.go", "cfg.Table.AwaitsStore(q.app, r.id)", "false", "server/alarms", "WithoutItsStore"},

@@ -47,7 +47,7 @@ var allMutants = slices.Concat(
 	mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants, quorumMutants, pauseMutants,
 	diskMutants, departureMutants, learningMutants, jsMutants, profileMutants, requestMutants, reminderMutants,
 	commitMutants, graceMutants, crashMutants, giveWayMutants, stopMutants, keyMutants, deployMutants, sharingMutants, postMutants,
-	scenarioMutants, busyMachineMutants, copyMutants,
+	scenarioMutants, busyMachineMutants, copyMutants, ownershipMutants,
 )
 
 // `make test` runs only this test, so that a change of a rule's code also updates its mutant.

@@ -122,7 +122,7 @@ func TestDeployWithTheWrongStoreDestroysNothing(t *testing.T) {
 	stop = f.deploy(t, "typo", "", store.Dir(t.TempDir()))
 	f.expectFetch(t, http.MethodGet, "auction", "", `503 {"code":"no_backend","message":"No backend has the room's store`)
 	f.awaitOverdue(t, "the room's store")
-	f.expect(t, "other-store", "backends")
+	f.expect(t, `(?s)other-store.*adopt-store \d+`, "backends")
 	f.expect(t, "No backend has its store", "rooms", "why", "auction")
 	stop()
 

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/protocol/storemarks"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/bubble"
@@ -80,7 +82,7 @@ func (a *counterApp) expectPost(room, want string) {
 	}
 }
 
-func (a *counterApp) deleteID() { harness.Check(a.t, os.RemoveAll(filepath.Join(a.dir, "store"))) }
+func (a *counterApp) deleteID() { harness.Check(a.t, os.Remove(filepath.Join(a.dir, "store", "id"))) }
 
 // Rule 39.4: Intact rooms open without the store's ID.
 func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
@@ -93,7 +95,7 @@ func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
 				a.releaseAfter = releaseAfter
 				stop := a.start("first", store.Dir(a.dir))
 				a.expectPost("lobby", "200 1")
-				a.deleteID() // while a backend runs
+				harness.Check(t, os.RemoveAll(filepath.Join(a.dir, "store"))) // while a backend runs
 				a.expectPost("new", "200 1")
 				a.expectPost("lobby", "200 2")
 				if loads := a.loads.Load(); releaseAfter == 0 && loads != 2 {
@@ -106,7 +108,7 @@ func TestCleanedUpStoreKeepsItsRooms(t *testing.T) {
 				stop = a.start("second", store.Dir(a.dir))
 				a.expectPost("lobby", "200 3")
 
-				// Another process writes a new ID, and starts beside the running backend.
+				// Another process writes the ID again, and starts beside the running backend.
 				a.deleteID()
 				_, err := store.Check(t.Context(), store.Dir(a.dir))
 				harness.Check(t, err)
@@ -137,46 +139,31 @@ func TestDeletedRoomsDoNotHideACleanedUpStore(t *testing.T) {
 	})
 }
 
-// The rollback reaches another node than the one that has taken the copy for the original.
-//
-// Proves rule 39.4.
-func TestRollbackFromACopyBringsTheRoomsBack(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		nodes := harness.NewCluster(t, 2, harness.NewServe, "--backend-wait", "5s").Start()
-		a, stale := &counterApp{t: t, node: nodes[0], app: harness.NewApp("counter"), dir: harness.MemoryDir(t)}, t.TempDir()
-		stop := a.start("right", store.Dir(a.dir))
-		a.expectPost("lobby", "200 1")
-		a.expectPost("lobby", "200 2")
+// Proves rule 39.5.
+func TestCopyWithoutItsIDIsNotAdopted(t *testing.T) {
+	testOwnership(t, func(a *counterApp, stop func()) {
 		stop()
-		harness.Check(t, os.CopyFS(stale, os.DirFS(a.dir)))
-		harness.Check(t, os.RemoveAll(filepath.Join(stale, "store")))
-		stop = a.start("wrong", store.Dir(stale))
-		a.expectPost("lobby", "200 3")
-		a.expectPost("lobby", "200 4")
+		stale := a.copyFiles()
+		harness.Check(a.t, os.RemoveAll(filepath.Join(string(stale), "store")))
+		stop = a.start("wrong", stale)
+		a.expectRejected("wrong", admin.StoreOther)
 		stop()
-		a.node = nodes[1]
 		a.start("rolled-back", store.Dir(a.dir))
-		a.expectPost("lobby", "200 3")
+		a.expectPost("lobby", "200 2")
 	})
 }
 
-// Proves rule 39.5.
-func TestStoreOfAnEarlierWrongDeployIsNotAdopted(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		a, wrong := newCounterApp(t, harness.NewServe, "--backend-wait", "2s"), store.Dir(t.TempDir())
-		stop := a.start("right", store.Dir(a.dir))
-		a.expectPost("lobby", "200 1")
+// Proves rule 39.1.
+func TestBackendWithoutTheAppsStoreGetsNoRoom(t *testing.T) {
+	testOwnership(t, func(a *counterApp, stop func()) {
 		stop()
+		wrong := store.Dir(harness.MemoryDir(a.t))
 		stop = a.start("wrong", wrong)
-		a.expectPost("new", "200 1")
+		a.expectRejected("wrong", admin.StoreOther)
 		stop()
-		stop = a.start("rolled-back", store.Dir(a.dir))
-		a.expectPost("new", "200 1")
-		stop()
-		a.start("wrong-again", wrong)
-		a.expectPost("lobby", "503 ")
+		if mark, _, _ := storemarks.Read(a.t.Context(), wrong); mark.Generation != 0 {
+			a.t.Errorf("the cluster has marked a store that it does not use: %+v", mark)
+		}
 	})
 }
 

@@ -60,7 +60,6 @@ func TestRestoredStoreWaitsForItsAdoption(t *testing.T) {
 		stop()
 
 		f.deploy(t, "restored", "", copyOf(t, backup, storecopy.Restore))
-		time.Sleep(20 * time.Second) // a node adopts a store that it recognizes within a second
 		f.expectAuction(t, "No backend has the room's store")
 		_, err := f.nodes[0].AdminAPI().AdoptStore(t.Context(), f.app.ID, admin.AdoptStoreRequest{Backend: "restored"})
 		harness.Check(t, err)

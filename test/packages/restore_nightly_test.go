@@ -164,13 +164,13 @@ func TestDeployedGameLeavesAnotherClustersStoreAlone(t *testing.T) {
 	backup := fra.run("systemctl start game-backup; ls /var/backups/game")
 
 	besideAnotherCluster := func(try func(inUse string)) {
-		claim := strings.Repeat("a", 32) + "-" + strings.Repeat("1", 16)
-		hosted.run(`cd /; echo "INSERT INTO trunkline_files (prefix, folder, name, data)
-			VALUES ('game', 'store', 'claim-` + claim + `', '{}'), ('game', 'store', 'alive-` + claim + `', '') ON CONFLICT DO NOTHING" >/etc/claim.sql
-			runuser -u postgres -- psql -p 6543 -f /etc/claim.sql rooms
-			systemd-run --unit other --uid postgres sh -c 'while psql -q -p 6543 -f /etc/claim.sql rooms; do sleep 0.5; done'`) // polls
+		presence := "running-" + strings.Repeat("a", 32) + "-" + strings.Repeat("1", 16)
+		run := func(statement string) {
+			hosted.run(`cd /; runuser -u postgres -- psql -p 6543 -c "` + statement + `" rooms`)
+		}
+		run("INSERT INTO trunkline_files (prefix, folder, name, data) VALUES ('game', 'store', '" + presence + "', '{}')")
 		try("serves the cluster aaaaaaaaaaaa")
-		hosted.run("systemctl stop other")
+		run("DELETE FROM trunkline_files WHERE name = '" + presence + "'")
 	}
 
 	besideAnotherCluster(func(inUse string) { game.isRejected("restore "+backup, inUse, "Nothing was changed") })

@@ -7,9 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/protocol/claims"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -37,14 +35,12 @@ func TestSetAsideMovesOneStoreAndOverwritesNone(t *testing.T) {
 		harness.Check(t, writer.Commit(t.Context(), store.State{Name: "Lobby", Content: []byte(prefix)}))
 	}
 
-	chess, claim := store.Postgres{DB: openDB(t, server.URL), Prefix: "chess"}, claims.Claim{Cluster: strings.Repeat("a", 32), Backend: strings.Repeat("1", 16)}
-	harness.Check(t, claim.Write(t.Context(), chess, false))
-	stopBackend := harness.RunEvery(t, 100*time.Millisecond, func(int) { _ = claim.Write(t.Context(), chess, false) })
-	expect("set-aside --prefix chess --to-prefix old", "serves the cluster aaaaaaaaaaaa.*status 1")
-	stopBackend() // its claim stays, as after a crash
+	chess := store.Postgres{DB: openDB(t, server.URL), Prefix: "chess"}
+	harness.Check(t, chess.Create(t.Context(), "store", "running-"+strings.Repeat("a", 32)+"-"+strings.Repeat("1", 16), []byte("{}")))
+	expect("set-aside --prefix chess --to-prefix old", "serves the cluster aaaaaaaaaaaa.*--force.*status 1")
 
-	expect("set-aside --prefix chess --to-prefix go", "is in use.*status 1")
-	expect("set-aside --prefix chess --to-prefix old", "Moved [1-9].*status 0")
+	expect("set-aside --prefix chess --to-prefix go --force", "is in use.*status 1")
+	expect("set-aside --prefix chess --to-prefix old --force", "Moved [1-9].*status 0")
 	expect("set-aside --prefix chess --to-prefix older", "Moved 0 files.*status 0")
 	expect("show Lobby --raw --prefix old", "^chessexit status 0")
 	expect("show Lobby --raw --prefix go", "^goexit status 0")

@@ -358,10 +358,10 @@ func (e *environment) moveStore(f *fleet) error {
 	mover := e.former.host
 	from, fromPrefix, fromPassword := e.former.forCopy()
 	to, toPrefix, toPassword := storeLocation{mover, e.database.urlFor(mover)}.forCopy()
-	copyStore := []string{"copy_store", fromPassword + toPassword, "--store", from, "--prefix", fromPrefix, "--to", to, "--to-prefix", toPrefix}
+	arguments := []string{fromPassword + toPassword, "--store", from, "--prefix", fromPrefix, "--to", to, "--to-prefix", toPrefix}
 
 	f.say("Copying the saved rooms")
-	if err := mover.call(copyStore...); err != nil && !strings.Contains(err.Error(), "the source has moved") {
+	if err := mover.call(append([]string{"copy_store"}, arguments...)...); err != nil && !strings.Contains(err.Error(), "the source has moved") {
 		return err
 	}
 
@@ -369,7 +369,7 @@ func (e *environment) moveStore(f *fleet) error {
 	if err := f.each(func(h *host) error { return h.call("systemctl", "stop", "game@*") }); err != nil {
 		return err
 	}
-	if err := mover.call(append(copyStore, "--move")...); err != nil {
+	if err := mover.call(append([]string{"finish_move"}, arguments...)...); err != nil {
 		_ = f.each(func(h *host) error { return h.call("resume_backends") }) // they can start unless the source is closed
 		return fmt.Errorf("%w\nRun the same command again to finish the move", err)
 	}

@@ -309,10 +309,10 @@ func stateOf(b admin.Backend) BackendState {
 		return BackendStandby
 	case b.Draining:
 		return BackendDraining
-	case b.Health != "":
-		return BackendState(b.Health)
 	case b.OtherStore:
 		return BackendOtherStore
+	case b.Health != "":
+		return BackendState(b.Health)
 	case b.Elsewhere:
 		return BackendUnknown
 	}

@@ -116,6 +116,10 @@ func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
 			return fmt.Errorf("the backends %q and %q do not share a store, so the rooms would lose their state; give both the same store",
 				f.old[0].BackendName, b.BackendName)
 		}
+		if b.OtherStore && i >= len(f.old) {
+			return fmt.Errorf("backend %q gets no room, because of its store (%s); correct that, or run 'trunkline apps adopt-store %d'",
+				b.BackendName, cmp.Or(b.StoreProblem, admin.StoreOther), b.ID)
+		}
 		f.can[b.ID] = can
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/trunkline-edge/trunkline/internal/protocol/storemarks"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -35,6 +36,24 @@ func (c Copy) handOver(ctx context.Context, rooms *mirror) error {
 		return err
 	}
 	return rooms.update(ctx, CatchingUp, ids)
+}
+
+// passOwnership gives the target of a move the source's cluster and generation. A restored store belongs to no cluster.
+func (c Copy) passOwnership(ctx context.Context, source, target *place) error {
+	_, leftovers, err := storemarks.Read(ctx, target)
+	if err != nil {
+		return err
+	}
+	if err := leftovers.Clear(ctx, target); err != nil || c.Mode != Move {
+		return err
+	}
+
+	mark, _, err := storemarks.Read(ctx, source)
+	if err != nil || mark.Generation == 0 {
+		return err
+	}
+	mark.Generation++ // covers a raise that was under way when the source was closed
+	return mark.Write(ctx, target)
 }
 
 // freezeAll closes the source and freezes its rooms, so that no backend can commit there any more. It returns the rooms' IDs, and fails if

@@ -44,6 +44,8 @@ type Copy struct {
 	OnProgress func(Progress)
 	// OnWarning, if set, is told why the copy may not be consistent, before the target is opened to backends.
 	OnWarning func(string)
+	// RequireUnused, if set, stops a move with its error: at the start, and again before the source is closed.
+	RequireUnused func(context.Context) error
 }
 
 // Progress says which pass over the rooms is running, and how many of its rooms are done.
@@ -99,6 +101,10 @@ func (c Copy) Run(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 
+	if err := c.checkUnused(ctx, source); err != nil {
+		return Result{}, err
+	}
+
 	if err := target.prepare(ctx); err != nil {
 		return Result{}, err
 	}
@@ -129,6 +135,14 @@ func (c Copy) checkSource(source *place) error {
 		return errors.New("the source is a backup, whose original may still be in use; use --restore instead of --move")
 	}
 	return nil
+}
+
+// checkUnused lets a move that has begun to close its source finish.
+func (c Copy) checkUnused(ctx context.Context, source *place) error {
+	if c.Mode != Move || c.RequireUnused == nil || source.has(movedFile) {
+		return nil
+	}
+	return c.RequireUnused(ctx)
 }
 
 // isCopied reports whether an earlier run of this copy has got so far that backends may be using the target.
@@ -173,6 +187,9 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 
 	id := newID(source.origin())
 	if c.Mode == Move {
+		if err := c.checkUnused(ctx, source); err != nil {
+			return Result{}, err
+		}
 		// Close the source only after a complete first copy, so that a faulty target or a damaged room stops no game.
 		if err := c.handOver(ctx, rooms); err != nil {
 			return Result{}, fmt.Errorf("%w\nThe source may already be closed to backends, so repeat the command to finish the move", err)
@@ -180,6 +197,9 @@ func (c Copy) fill(ctx context.Context, source, target *place, ids []wire.RoomID
 		if source.origin() != 0 {
 			id = source.origin()
 		}
+	}
+	if err := c.passOwnership(ctx, source, target); err != nil {
+		return Result{}, err
 	}
 	if err := target.beginOpening(ctx, c.Mode, source.origin(), id); err != nil {
 		return Result{}, err

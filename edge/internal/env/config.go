@@ -26,6 +26,8 @@ type Config struct {
 	TunnelStall time.Duration
 	// WaitForDebugger keeps the tunnel of a silent native backend open, until another backend of the app attaches.
 	WaitForDebugger bool
+	// OwnsNoStore makes this a development cluster, whose backends mark no store, and use none that another cluster has marked.
+	OwnsNoStore bool
 	// NameCrashesOnly makes the node only report which handlers were running in a backend's crash. It postpones or refuses no handler call.
 	NameCrashesOnly bool
 	// FollowAfter is how long two thirds of a room's users must be in another region before the room moves to a backend there.

@@ -53,6 +53,8 @@ type Placer interface {
 	Register(ctx context.Context, q placement.RegisterRequest) (placement.Attached, error)
 	// FillStore records the store ID of a backend that registered while the feature level was below placement.MemosLevel.
 	FillStore(ctx context.Context, id wire.BackendID, store wire.StoreID) error
+	// ReportStore records what a backend has found in its store.
+	ReportStore(ctx context.Context, report *placement.ReportStore) error
 	// EndBackend marks a backend as gone so that its rooms can move, unless the backend has reattached since generation gen.
 	EndBackend(ctx context.Context, id wire.BackendID, gen wire.Gen, reason placement.EndReason) error
 	// Report publishes a backend's load as a placement hint. It commits nothing.

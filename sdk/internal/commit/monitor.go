@@ -62,7 +62,8 @@ type StoreMonitor struct {
 
 	retryWorkedAt atomic.Pointer[time.Time] // when a room has last committed after the bucket had rejected it; the rooms set it
 
-	admission atomic.Pointer[admission] // nil unless a Guard holds back the rooms' calls
+	hold         hold        // an Ownership engages it
+	hasCommitted atomic.Bool // a room has written since the Ownership cleared this
 
 	mu          sync.Mutex           // guards the next two fields, and checkCall.progressAt
 	succeededAt [callKinds]time.Time // when a room's call of each kind has last succeeded
@@ -147,9 +148,23 @@ func (m *StoreMonitor) FindRooms(ctx context.Context, rooms []tunnel.StoredRoom)
 	return errors.Join(errs...)
 }
 
+// Create implements store.Bucket.
+func (m *StoreMonitor) Create(ctx context.Context, folder, name string, data []byte) error {
+	defer m.noteWrite(folder)
+	return m.watchedBucket.Create(ctx, folder, name, data)
+}
+
+// noteWrite also counts a failed call, which may have taken effect.
+func (m *StoreMonitor) noteWrite(folder string) {
+	if folder != storeFolder {
+		m.hasCommitted.Store(true)
+	}
+}
+
 // CreateAndPeek implements store.Peeker: it creates a file and peeks at the file other, in one watched call. A successful peek also counts
 // as a read for the store's health, because the rooms of such a store make no other reads.
 func (m *StoreMonitor) CreateAndPeek(ctx context.Context, folder, name string, data []byte, other string) ([]byte, error) {
+	defer m.noteWrite(folder)
 	start := time.Now()
 	peeked, err := watchValue(ctx, m.watch, callCreate, func(ctx context.Context) ([]byte, error) {
 		return store.CreateAndPeek(ctx, m.bucket, folder, name, data, other)
@@ -289,6 +304,21 @@ func (m *StoreMonitor) limitCall(ctx context.Context) (context.Context, context.
 	return context.WithTimeout(ctx, storeTimeout)
 }
 
+// watchMarkCall runs a call of an Ownership, which says nothing about the store's health. It gives up when ctx ends, which a directory on
+// a hung mount ignores.
+func (m *StoreMonitor) watchMarkCall(ctx context.Context, _ callKind, call func(context.Context) error) error {
+	callCtx, cancel := m.limitCall(ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- call(callCtx) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // watchCheckCall runs a call of a check on a goroutine, and waits for it as long as the rooms' calls make progress. It fails with
 // errStoreHangs after hangAfter without such progress. It returns errStoreBusy instead of a failure if those calls show that the store
 // works, and after maxCallTime.
@@ -351,7 +381,7 @@ func (m *StoreMonitor) judge(c *checkCall, err error) error {
 // that write. It gives up with errStoreHangs after maxCallTime, or after storeTimeout if a check has failed meanwhile. A store.Writer
 // expects that such a call may still take effect.
 func (m *StoreMonitor) watchRoomCall(ctx context.Context, kind callKind, call func(context.Context) error) error {
-	if err := m.awaitAdmission(ctx); err != nil {
+	if err := m.hold.await(ctx); err != nil {
 		return bucketError{err, kind}
 	}
 	ctx, cancel := m.limitCall(ctx)

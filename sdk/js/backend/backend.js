@@ -12,7 +12,7 @@ import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
 import { blockingLimitOf } from "./room/blocking.js";
-import { FEATURE_GRACE, FEATURE_TRACE, NODES, encodeRegistration } from "./tunnel/bodies.js";
+import { FEATURE_GRACE, FEATURE_TRACE, NODES, TRACE, encodeRegistration } from "./tunnel/bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { HOLD } from "./codec.js";
 import { parseAddress } from "./network/dial.js";
@@ -21,8 +21,8 @@ import { Backoff } from "./network/nearer.js";
 import { Kinds } from "./room/kinds.js";
 import { LimitedWarning } from "./pacing/limited-warning.js";
 import { safeLog } from "./log.js";
-import { StoreGuard, StoreInUseError } from "./commit/guard.js";
 import { DEGRADED } from "./commit/monitor.js";
+import { StoreOwnership, warnIfAppHasStore } from "./commit/ownership.js";
 import { NodeDialer, parseFallback, waitAtMost } from "./network/nodes.js";
 import { DialError } from "./network/outbound.js";
 import { BackendRegion } from "./network/region.js";
@@ -33,6 +33,7 @@ import { warnIfVersioned } from "./store/s3.js";
 import { SecretSearch, trim } from "./secret.js";
 import { Seeker, allowManyListeners } from "./network/seeker.js";
 import { checkStore } from "./store/store.js";
+import { NodeLink, STORE_TERMS } from "./tunnel/store-terms.js";
 import { PROBE_MS, Tunnel } from "./tunnel/tunnel.js";
 import { WatchdogConnection } from "./tunnel/watchdog-connection.js";
 import { nextPause, nthPause } from "./pacing/backoff.js";
@@ -99,9 +100,6 @@ export { issueToken } from "./token.js";
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store/store.js").Bucket | false} [store] the bucket for the content of the app's rooms. It requires the handler `save`.
  *   With that handler, pass a bucket, or false if `save` writes to storage of your own
- * @property {"always" | "active" | "off"} [storeGuard] when the backend keeps other clusters out of `store`, which costs one read a second.
- *   "active" means while it has rooms, so that an idle database can sleep. With "off", it also ignores other clusters. The default is
- *   "always" for a directory, and otherwise "active"
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
  * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
@@ -152,7 +150,7 @@ export { issueToken } from "./token.js";
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "stayAtNode", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login",
   "maxMessage", "keep", "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
-  "functionTimeout", "fallback", "storeGuard",
+  "functionTimeout", "fallback",
 ];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
@@ -202,6 +200,7 @@ const REJECTIONS = {
 export function serve(options, handlers) {
   if (!handlers) throw new TypeError("missing handlers: call serve(options, { load, join, message })");
   if ("retryPosts" in options) throw new TypeError("unknown option retryPosts: remove it, because a post whose target throws is always retried");
+  if ("storeGuard" in options) throw new TypeError("unknown option storeGuard: remove it, because a store always records its cluster");
   checkKeys("option", options, OPTION_NAMES);
   if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path), postgresBucket(pool) or s3Bucket(options)");
   return new Backend(options, handlers);
@@ -236,11 +235,7 @@ export class Backend {
   #warnedOfGrace = false;
   #onAttached = () => {};
   #blockingLimit;
-  #guard;
-  /** Resolves when the backend may use its store in its current cluster. @type {Promise<void> | undefined} */
-  #admission;
-  /** @type {StoreInUseError | undefined} */
-  #storeInUse;
+  #ownership;
 
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
@@ -269,14 +264,13 @@ export class Backend {
       pauseAfter: checkStoreTime(options, "pauseAfter", 1),
       releaseAfter: checkStoreTime(options, "releaseAfter", 1),
     }, store);
-    this.#guard = this.#makeGuard(options);
+    this.#ownership = store && this.#router.store && new StoreOwnership(store, this.#router.store, this.#router.log);
     this.#blockingLimit = blockingLimitOf(options.functionTimeout, this.#router.log);
     const ended = new AbortController();
     const running = this.#run(targets, store).finally(() => {
       ended.abort();
       this.#nodes.stop();
       this.#stop.abort();
-      if (this.#storeInUse) throw this.#storeInUse;
     });
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
     this.ready = new Promise((resolve, reject) => {
@@ -285,8 +279,8 @@ export class Backend {
     });
     // The limit spares the program's startup. `closed` also reports the error.
     this.ready.then(() => this.#blockingLimit?.start(ended.signal), () => {});
-    /** Resolves after `close`. It rejects if the store is unusable at the start or in use by another cluster, or if a node rejects the backend permanently. */
-    this.closed = running.finally(() => Promise.all([waitAtMost(FINISH_MS, this.#router.evictAll()), this.#guard?.leave()]));
+    /** Resolves after `close`. It rejects if the store is unusable at the start or if a node rejects the backend permanently. */
+    this.closed = running.finally(() => Promise.all([waitAtMost(FINISH_MS, this.#router.evictAll()), this.#ownership?.leave()]));
   }
 
   /** The rooms on this backend. @returns {Room<RoomData, SessionData>[]} */
@@ -317,6 +311,7 @@ export class Backend {
     const lastWait = Math.max(Math.min(LAST_WAIT_MS, stopAt - performance.now()), 0);
     const rested = waitAtMost(FINISH_MS, this.#router.restEmptyRooms()), settled = this.#router.settleRequests(lastWait);
     await Promise.all([committed, settled, rested, waitAtMost(FINISH_MS, settled.then(flush))]);
+    if (this.#tunnel) await Promise.race([this.#ownership?.raiseLast(), this.#tunnel.closed]);
     this.#router.intake = "refused";
     this.#router.rooms.forEach((room) => room.requests.closeAll());
     this.#tunnel?.goAway();
@@ -332,6 +327,7 @@ export class Backend {
   async #run(targets, bucket) {
     const { signal } = this.#stop, { log, store } = this.#router;
     if (store) this.#registration.storeID = await checkStore(store);
+    await this.#ownership?.start(this.#registration.storeID);
     if (bucket) await warnIfVersioned(bucket, log);
     void store?.run(this.#registration.storeID, signal, () => this.#router.rooms.size > 0);
     for (let failures = 0, timeout = MIN_ATTACH_MS, reachedNode = false; !signal.aborted;) {
@@ -364,30 +360,12 @@ export class Backend {
     }
   }
 
-  /** @param {Options} options */
-  #makeGuard({ store, storeGuard: mode }) {
-    if (![undefined, "always", "active", "off"].includes(mode)) throw new TypeError('invalid storeGuard: use "always", "active" or "off"');
-    if (!store || mode === "off") return undefined;
-    const router = this.#router;
-    return new StoreGuard(store, mode, {
-      storeID: () => this.#registration.storeID, hasLease: () => router.lease.held, hasRooms: () => router.rooms.size > 0,
-    }, router.log);
-  }
-
-  /** Keeps the rooms from the store until the guard admits them, and stops the backend if it does not. @param {string | undefined} cluster */
-  #enterCluster(cluster) {
-    const admission = cluster ? this.#guard?.enter(cluster) : undefined;
-    if (!admission || admission === this.#admission) return;
-    this.#admission = admission;
-    admission.catch((error) => {
-      if (!(error instanceof StoreInUseError) || admission !== this.#admission) return;
-      this.#storeInUse = error;
-      this.#stop.abort();
-      this.#tunnel?.close();
-      this.#newest?.close();
-      this.#nodes.stop();
-    });
-    this.#router.store?.holdUntil(admission);
+  /** Finds out whether the backend may use its store in the tunnel's cluster. @param {Tunnel} tunnel */
+  #askForStoreTerms(tunnel) {
+    const link = new NodeLink(tunnel);
+    if (this.#ownership) this.#ownership.attach(link);
+    else void warnIfAppHasStore(link, this.#router.log);
+    return link;
   }
 
   /** Logs at most one failure per address and minute. @param {string} address @param {string} message */
@@ -546,6 +524,8 @@ export class Backend {
     const address = dialed?.learned ? dialed.remote : target.address;
     /** @type {NodeJS.Timeout | undefined} */
     let rejoinTimer;
+    /** @type {NodeLink | undefined} */
+    let link;
     /** @type {Tunnel} */
     const tunnel = new Tunnel({ socket, timeout, probe }, {
       lease: router.lease,
@@ -556,12 +536,13 @@ export class Backend {
         if (old) old.ignoresGrants = true;
         const { current, existingApp } = this.#secret, [name, , ...rest] = this.#registration.texts;
         const texts = [Buffer.from(current), name, region ?? Buffer.alloc(0), ...rest], grace = this.#registration.grace && router.lease.grace;
-        return encodeRegistration({ ...this.#registration, grace, existingApp, takesNodeRegion: !region, texts }, [...router.rooms.values()]);
+        const hint = this.#ownership?.hint;
+        return encodeRegistration({ ...this.#registration, hint, grace, existingApp, takesNodeRegion: !region, texts }, [...router.rooms.values()]);
       },
       attached: () => {
         old?.abandon();
         this.#tunnel = tunnel;
-        this.#enterCluster(tunnel.cluster);
+        link = this.#askForStoreTerms(tunnel);
         this.#secret.settle(router.log);
         this.#nodes.accepted();
         if (dialed && !region) this.#region.take(tunnel, dialed.remote);
@@ -574,7 +555,7 @@ export class Backend {
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.sessions.expire()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
         this.#warnIfGraceIsIgnored(tunnel, address);
-        if (this.#admission) this.#admission.then(this.#onAttached, () => {});
+        if (this.#ownership && tunnel.cluster) void this.#ownership.reported.then(this.#onAttached);
         else this.#onAttached();
       },
       detached: () => {
@@ -582,7 +563,11 @@ export class Backend {
         router.rooms.forEach((room) => room.suspend());
       },
       nodes: (addresses) => this.#nodes.learn(dialed?.origin ?? target, addresses),
-      frame: (frame) => frame.type === HOLD ? void this.#findRooms(tunnel, frame.payload) : router.handle(tunnel, frame),
+      frame: (frame) => {
+        if (frame.type === HOLD) return void this.#findRooms(tunnel, frame.payload);
+        if (frame.type === TRACE && frame.size === STORE_TERMS) return link?.receive(frame);
+        return router.handle(tunnel, frame);
+      },
       health: () => Math.max(this.#stop.signal.aborted ? DEGRADED : 0, router.store?.health ?? 0),
       heartbeat: () => {
         router.rooms.forEach((room) => room.warnIfStuck());

@@ -112,6 +112,13 @@ copy_store() {
   PGPASSFILE=$work/pgpass trunkline store copy "${@:2}"
 }
 
+# finish_move PASSWORDS FLAG... follows check_move and the stop of all backends, so any that has not left the store has crashed.
+finish_move() {
+  local force=()
+  [[ $(trunkline store copy --help) != *--force* ]] || force=(--force)
+  copy_store "$@" --move "${force[@]}"
+}
+
 # check_move PASSWORDS INCARNATION FLAG...
 check_move() {
   write_file "$work/pgpass" 600 "$1"

@@ -81,7 +81,9 @@ probe_store() {
 
 # restore_rooms ASIDE
 restore_rooms() {
-  trunkline store set-aside --store "$database" --prefix game --to-prefix "$1"
+  local force=() # check_database has found no other cluster, and this one's backends have stopped or crashed
+  [[ $(trunkline store set-aside --help) != *--force* ]] || force=(--force)
+  trunkline store set-aside --store "$database" --prefix game --to-prefix "$1" "${force[@]}"
   trunkline store copy --store "$work/backup/rooms" --to "$database" --to-prefix game --restore --parallel 8 >/dev/null
 }
 

@@ -1,7 +1,7 @@
 // Derives a backend's health from its store. sdk/internal/commit/monitor.go has the same rules and times.
 
 import { randomUUID } from "node:crypto";
-import { HangError, StoreHealth } from "./health.js";
+import { FAILED, HangError, StoreHealth } from "./health.js";
 import { StoreIdentity, intactEpoch } from "./identity.js";
 import { WRITE_PROBE_ROOM, WriteProbe } from "./probe.js";
 import { allowPeeks, createAndPeek } from "../store/peek.js";
@@ -40,6 +40,10 @@ class BusyError extends Error {}
 export class StoreMonitor {
   /** The last time at which a room's commit succeeded after the bucket had rejected it. The rooms set this field. */
   retryWorkedAt = -Infinity;
+  /** Whether a room has written, or tried to, since StoreOwnership cleared this. */
+  hasCommitted = false;
+  /** Whether the store is foreign or outdated. StoreOwnership sets this field. */
+  isRejected = false;
   #bucket;
   #log;
   #health;
@@ -66,8 +70,8 @@ export class StoreMonitor {
   #checkFile;
   /** The bucket's errors, with the call that has thrown them. @type {WeakMap<object, CallKind | undefined>} */
   #errors = new WeakMap();
-  /** What the rooms' calls wait for. It stays if it rejects. @type {Promise<void> | undefined} */
-  #admission;
+  /** What the rooms' calls wait for. It stays if it rejects. @type {{ ended: Promise<void>, end(): void, fail(error: Error): void } | undefined} */
+  #hold;
 
   /** @param {Bucket} bucket @param {Log} log */
   constructor(bucket, log) {
@@ -77,7 +81,8 @@ export class StoreMonitor {
     this.location = bucket.location;
 
     const forRooms = this.#watched((kind, call) => this.#watchRoomCall(kind, call));
-    this.create = forRooms.create;
+    /** @type {Bucket["create"]} */
+    this.create = (folder, name, data) => forRooms.create(folder, name, data).finally(() => this.#noteWrite(folder));
     this.read = forRooms.read;
     this.list = forRooms.list;
     this.delete = forRooms.delete;
@@ -87,7 +92,7 @@ export class StoreMonitor {
 
   /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
   get health() {
-    return this.#health.load;
+    return this.isRejected ? FAILED : this.#health.load;
   }
 
   /**
@@ -101,7 +106,7 @@ export class StoreMonitor {
       await this.#pause(writes);
       if (signal.aborted) return;
 
-      writes = this.#mustWrite || this.#requested || this.health !== 0;
+      writes = this.#mustWrite || this.#requested || this.#health.load !== 0;
       const wasIdle = this.#idle;
       this.#idle = !writes && !hasRooms();
       if (this.#idle) continue;
@@ -122,12 +127,28 @@ export class StoreMonitor {
     }
   }
 
-  /** Makes the rooms' calls wait until the backend may use the store, and fail if it may not. @param {Promise<void>} admission */
-  holdUntil(admission) {
-    this.#admission = admission;
-    admission.then(() => {
-      if (this.#admission === admission) this.#admission = undefined;
-    }, (error) => this.#errors.set(error, undefined));
+  /** Makes the rooms' calls wait until `release`, because the backend may not use the store. */
+  hold() {
+    if (this.#hold) return;
+    const hold = { ended: Promise.resolve(), end() {}, fail(/** @type {Error} */ _error) {} };
+    hold.ended = new Promise((end, fail) => Object.assign(hold, { end, fail }));
+    hold.ended.catch((error) => this.#errors.set(error, undefined));
+    this.#hold = hold;
+  }
+
+  release() {
+    this.#hold?.end();
+    this.#hold = undefined;
+  }
+
+  /** During a hold, makes the waiting calls and all later ones fail. @param {Error} error */
+  failHeldCalls(error) {
+    this.#hold?.fail(error);
+  }
+
+  /** @param {string} folder */
+  #noteWrite(folder) {
+    if (folder !== ID_FOLDER) this.hasCommitted = true;
   }
 
   /** Reports whether this monitor has seen the bucket throw an error, which a room's content has then not caused. @param {unknown} error */
@@ -200,7 +221,8 @@ export class StoreMonitor {
    */
   async #createAndPeek(folder, name, data, other) {
     const start = performance.now();
-    const creation = await this.#watchRoomCall("create", () => createAndPeek(this.#bucket, folder, name, data, other));
+    const creation = await this.#watchRoomCall("create", () => createAndPeek(this.#bucket, folder, name, data, other))
+      .finally(() => this.#noteWrite(folder));
     if (creation.peeked) this.#recordSuccess("read", start);
     return creation;
   }
@@ -225,7 +247,7 @@ export class StoreMonitor {
    * @param {boolean} wrote whether the last check has tried to write @returns {Promise<void>}
    */
   #pause(wrote) {
-    const pauses = this.health ? 1 + Math.floor(this.#hungChecks / 8) : 1;
+    const pauses = this.#health.load ? 1 + Math.floor(this.#hungChecks / 8) : 1;
     return new Promise((resolve) => {
       setTimeout(resolve, pauses * CHECK_INTERVAL_MS).unref();
       this.#endPause = wrote ? () => {} : resolve;
@@ -299,7 +321,7 @@ export class StoreMonitor {
    * @template T @param {CallKind} kind @param {() => Promise<T>} call @returns {Promise<T>}
    */
   async #watchRoomCall(kind, call) {
-    while (this.#admission) await this.#admission;
+    while (this.#hold) await this.#hold.ended;
     const start = performance.now(), { failedChecks } = this.#health;
 
     let timer;

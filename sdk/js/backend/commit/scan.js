@@ -2,7 +2,6 @@
 // and sdk/internal/commit/scan.go has the same rules and limits.
 
 import { createHash } from "node:crypto";
-import { StoreInUseError } from "./guard.js";
 import { IS_DIRECTORY } from "../store/buckets.js";
 import { isId, readRoom } from "../store/inspect.js";
 /** @import { Log } from "../backend.js" */
@@ -73,8 +72,7 @@ export class StoreScanner {
     try {
       return { code: STORED, user: await this.#page(app, from) };
     } catch (error) {
-      const isStopping = error instanceof StoreInUseError; // the backend reports that itself
-      if (!isStopping) this.#log.warn("trunkline: cannot scan the store for alarms and unsent posts; the cluster will retry:", error);
+      this.#log.warn("trunkline: cannot scan the store for alarms and unsent posts; the cluster will retry:", error);
       return { code: UNREADABLE };
     }
   }

@@ -1,4 +1,4 @@
-// The names of the files in a room's folder.
+// The names of the files in a store's folders.
 
 /** @param {number} number */
 export const recordName = (number) => String(number).padStart(16, "0");
@@ -20,3 +20,6 @@ export const isMarker = (file) => /^saved-\d{16}$/.test(file);
 
 /** Returns the number of the newest marker, or 0. @param {string[]} files */
 export const newestMarker = (files) => Number(files.filter(isMarker).sort().at(-1)?.slice(-16) ?? 0);
+
+/** Returns the marks among the files beside store/id, oldest first. @param {string[]} files */
+export const markFiles = (files) => files.filter((file) => /^cluster-\d{10}$/.test(file)).sort();

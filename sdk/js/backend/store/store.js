@@ -5,7 +5,7 @@ import { isUtf8 } from "node:buffer";
 import { randomBytes, randomInt } from "node:crypto";
 import { checkText } from "../checks.js";
 import { StateEncoder, expandDelta } from "./delta.js";
-import { isMarker, isNameFile, markerName, newestMarker, newestNameFile, recordName, recordNumbers } from "./files.js";
+import { isMarker, isNameFile, markFiles, markerName, newestMarker, newestNameFile, recordName, recordNumbers } from "./files.js";
 import { checkBase, checkState } from "./lost.js";
 import { createAndPeek } from "./peek.js";
 import { CHECKSUM_SIZE, SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
@@ -146,7 +146,7 @@ export async function checkStore(bucket) {
   let data, overwrites;
   try {
     if (!await bucket.read(ID_FOLDER, ID_NAME)) {
-      await bucket.create(ID_FOLDER, ID_NAME, formatID(randomInt(1, 2 ** 32)));
+      await bucket.create(ID_FOLDER, ID_NAME, formatID(await markedID(bucket) || randomInt(1, 2 ** 32)));
     }
     data = await bucket.read(ID_FOLDER, ID_NAME); // another backend may have been faster
     if (!data) throw new Error("the new file store/id is missing");
@@ -164,6 +164,14 @@ export async function checkStore(bucket) {
   if (!id) throw new Error(`${operation}: the file store/id is damaged; delete it, and start the backend again`);
   checked.add(bucket);
   return id;
+}
+
+/** Returns the ID with which the newest mark begins, in case a cleanup has deleted only store/id, or 0. @param {Bucket} bucket */
+async function markedID(bucket) {
+  const files = await Promise.resolve(bucket.list(ID_FOLDER)).catch(() => []); // `create` has the better error for an unusable store
+  const newest = markFiles(files).at(-1);
+  const mark = newest && await bucket.read(ID_FOLDER, newest);
+  return parseInt(/^[0-9a-f]{8}\b/.exec(String(mark))?.[0] ?? "0", 16);
 }
 
 /** @param {State} state @returns {Remains} */

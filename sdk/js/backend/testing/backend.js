@@ -2,7 +2,6 @@
 // for posts need a hook in the SDK.
 
 import { serve } from "../backend.js";
-import { MAKES_NO_CLAIM } from "../commit/guard.js";
 import { HANDLER_NAMES, traitsOf } from "../handlers.js";
 import { Kinds } from "../room/kinds.js";
 import { Relay } from "./relay.js";
@@ -162,7 +161,6 @@ export class TestBackend {
     };
     return {
       location: bucket.location,
-      ...{ [MAKES_NO_CLAIM]: true }, // spread, because the key is not part of the public type
       create: (folder, name, data) => this.#posts.watch(folder, name, data, () => live().create(folder, name, data)),
       read: async (folder, name) => live().read(folder, name),
       list: async (folder) => live().list(folder),

@@ -65,8 +65,11 @@ export const FETCH = 42, MORE_FETCH = 2;
 /** The further feature that lets a post name the region in which it opens its target. */
 export const MORE_POST_REGIONS = 4;
 
+/** The further feature that lets a backend report on its store, and get the cluster's terms. */
+export const MORE_STORE_TERMS = 8;
+
 /** The further features that the backend offers. They all fit into the first byte of an Offer. */
-export const MORE_FEATURES = MORE_RETRIES | MORE_FETCH | MORE_POST_REGIONS;
+export const MORE_FEATURES = MORE_RETRIES | MORE_FETCH | MORE_POST_REGIONS | MORE_STORE_TERMS;
 
 /** Returns the cluster's incarnation in a node's Offer, in hexadecimal. Older nodes send none. @param {Uint8Array} payload */
 export const clusterOfOffer = (payload) => payload.length >= 24 ? Buffer.from(payload.subarray(8, 24)).toString("hex") : undefined;
@@ -94,6 +97,7 @@ const FEATURE_LEAVE = 1024;
  * @property {number} capacity
  * @property {number} maxMessage
  * @property {boolean} savesRooms
+ * @property {{ owner: number, generation: number }} [hint] what the backend has last read in its store
  * @property {number} storeID 0 without a store
  * @property {number} [grace] in milliseconds
  * @property {boolean} [existingApp]
@@ -107,6 +111,8 @@ const ATTEMPT_ROOM = 2n ** 64n - 1n;
 const STORE_ROOM = ATTEMPT_ROOM - 1n;
 /** The entry before those has this room ID if the backend asks for a grace period, and its epoch is that time in milliseconds. */
 const GRACE_ROOM = STORE_ROOM - 1n;
+/** These entries have the store's generation plus 1, and the start of its cluster's incarnation. */
+const GENERATION_ROOM = GRACE_ROOM - 1n, OWNER_ROOM = GENERATION_ROOM - 1n;
 /** Backends can share this counter, because the numbers only need to increase. */
 let attempts = 0n;
 
@@ -125,10 +131,11 @@ export const encodeProbe = () => Buffer.concat([encodeHello(FEATURES), encode({ 
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, takesNodeRegion, texts }, rooms) {
+export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, hint, grace, existingApp, takesNodeRegion, texts }, rooms) {
   const numbers = Buffer.alloc(16);
   const extra = (/** @type {bigint} */ id, value = 0) => value ? [{ id, epoch: BigInt(value) }] : [];
   attempts++;
+  if (hint) rooms = [...rooms, ...extra(OWNER_ROOM, hint.owner), ...extra(GENERATION_ROOM, hint.generation + 1)];
   rooms = [...rooms, ...extra(GRACE_ROOM, grace), ...extra(STORE_ROOM, storeID), { id: ATTEMPT_ROOM, epoch: attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
@@ -149,7 +156,7 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, savesRoo
 export function decodeRegistered(payload) {
   const body = Buffer.from(payload), regionEnd = body.length > 26 ? 26 + body.readUInt16BE(24) : body.length;
   const region = body.subarray(26, regionEnd), app = body.length > regionEnd ? body.subarray(regionEnd) : undefined;
-  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16), leaseMs: body.readUInt32BE(20), region, app };
+  return { backendID: body.readBigUInt64BE(0), heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16), leaseMs: body.readUInt32BE(20), region, app };
 }
 
 /**

@@ -66,6 +66,8 @@ export class Tunnel {
   app;
   /** The incarnation of the node's cluster, unless the node is too old to tell. @type {string | undefined} */
   cluster;
+  /** The backend's ID in that cluster. */
+  backendID = 0n;
   /** The bits of the node's hello. */
   features = 0;
   /** The further features that both ends have offered. */
@@ -371,12 +373,13 @@ export class Tunnel {
       return this.send({ type: OFFER, payload: Uint8Array.of(MORE_FEATURES) });
     }
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
-    const { heartbeatMs, window, leaseMs, region, app } = decodeRegistered(frame.payload);
+    const { backendID, heartbeatMs, window, leaseMs, region, app } = decodeRegistered(frame.payload);
     const { leastGrace, grace } = this.#events.lease;
     const intervalMs = leaseMs ? Math.min(leaseMs / 4, leaseWithin(leastGrace) / 4, MAX_RENEW_MS) : heartbeatMs;
     this.window = window;
     this.nodeRegion = region;
     this.app = app;
+    this.backendID = backendID;
     this.#heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
     clearTimeout(this.#timer);
     this.#timer = setInterval(() => this.#sendHeartbeat(), intervalMs);

@@ -122,12 +122,6 @@ export type Options = {
      */
     store?: import("./store/store.js").Bucket | false;
     /**
-     * when the backend keeps other clusters out of `store`, which costs one read a second.
-     * "active" means while it has rooms, so that an idle database can sleep. With "off", it also ignores other clusters. The default is
-     * "always" for a directory, and otherwise "active"
-     */
-    storeGuard?: "always" | "active" | "off";
-    /**
      * the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
      */
     saveEvery?: number;
@@ -247,7 +241,7 @@ export declare class Backend<RoomData = any, SessionData = any> {
     #private;
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
     ready: Promise<void>;
-    /** Resolves after `close`. It rejects if the store is unusable at the start or in use by another cluster, or if a node rejects the backend permanently. */
+    /** Resolves after `close`. It rejects if the store is unusable at the start or if a node rejects the backend permanently. */
     closed: Promise<void>;
     /** @param {Options} options @param {Handlers} handlers */
     constructor(options: Options, handlers: Handlers);

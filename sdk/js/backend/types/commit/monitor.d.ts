@@ -23,13 +23,18 @@ export type CheckCall = {
 export declare class StoreMonitor implements Bucket {
     #private;
     location: string | undefined;
-    create: (folder: string, name: string, data: Buffer) => Promise<boolean>;
+    /** @type {Bucket["create"]} */
+    create: Bucket["create"];
     read: (folder: string, name: string) => Promise<Buffer | undefined>;
     list: (folder: string) => Promise<string[]>;
     delete: (folder: string, name: string) => Promise<void>;
     folders: (() => Promise<string[]>) | undefined;
     /** The last time at which a room's commit succeeded after the bucket had rejected it. The rooms set this field. */
     retryWorkedAt: number;
+    /** Whether a room has written, or tried to, since StoreOwnership cleared this. */
+    hasCommitted: boolean;
+    /** Whether the store is foreign or outdated. StoreOwnership sets this field. */
+    isRejected: boolean;
     /** @param {Bucket} bucket @param {Log} log */
     constructor(bucket: Bucket, log: Log);
     /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
@@ -40,8 +45,11 @@ export declare class StoreMonitor implements Bucket {
      * @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms
      */
     run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;
-    /** Makes the rooms' calls wait until the backend may use the store, and fail if it may not. @param {Promise<void>} admission */
-    holdUntil(admission: Promise<void>): void;
+    /** Makes the rooms' calls wait until `release`, because the backend may not use the store. */
+    hold(): void;
+    release(): void;
+    /** During a hold, makes the waiting calls and all later ones fail. @param {Error} error */
+    failHeldCalls(error: Error): void;
     /** Reports whether this monitor has seen the bucket throw an error, which a room's content has then not caused. @param {unknown} error */
     hasThrown(error: unknown): boolean;
     /**

@@ -12,3 +12,5 @@ export declare const markerName: (number: number) => string;
 export declare const isMarker: (file: string) => boolean;
 /** Returns the number of the newest marker, or 0. @param {string[]} files */
 export declare const newestMarker: (files: string[]) => number;
+/** Returns the marks among the files beside store/id, oldest first. @param {string[]} files */
+export declare const markFiles: (files: string[]) => string[];

@@ -39,6 +39,8 @@ export declare const MORE_RETRIES = 1;
 export declare const FETCH = 42, MORE_FETCH = 2;
 /** The further feature that lets a post name the region in which it opens its target. */
 export declare const MORE_POST_REGIONS = 4;
+/** The further feature that lets a backend report on its store, and get the cluster's terms. */
+export declare const MORE_STORE_TERMS = 8;
 /** The further features that the backend offers. They all fit into the first byte of an Offer. */
 export declare const MORE_FEATURES: number;
 /** Returns the cluster's incarnation in a node's Offer, in hexadecimal. Older nodes send none. @param {Uint8Array} payload */
@@ -53,6 +55,13 @@ export type Registration = {
     capacity: number;
     maxMessage: number;
     savesRooms: boolean;
+    /**
+     * what the backend has last read in its store
+     */
+    hint?: {
+        owner: number;
+        generation: number;
+    };
     /**
      * 0 without a store
      */
@@ -75,12 +84,13 @@ export declare const encodeProbe: () => Buffer;
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, takesNodeRegion, texts }: Registration, rooms: {
+export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, hint, grace, existingApp, takesNodeRegion, texts }: Registration, rooms: {
     id: bigint;
     epoch: bigint;
 }[]): Buffer;
 /** @param {Uint8Array} payload */
 export declare function decodeRegistered(payload: Uint8Array): {
+    backendID: bigint;
     heartbeatMs: number;
     window: number;
     leaseMs: number;

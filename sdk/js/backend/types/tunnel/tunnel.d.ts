@@ -96,6 +96,8 @@ export declare class Tunnel {
     app: Buffer | undefined;
     /** The incarnation of the node's cluster, unless the node is too old to tell. @type {string | undefined} */
     cluster: string | undefined;
+    /** The backend's ID in that cluster. */
+    backendID: bigint;
     /** The bits of the node's hello. */
     features: number;
     /** The further features that both ends have offered. */

@@ -4,5 +4,4 @@ import { store } from "./store.ts";
 
 // `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
 // `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
-// `storeGuard` keeps other clusters, such as staging, out of the database. Remove it if a serverless database must sleep while idle.
-serve(rooms, { store, storeGuard: "always", dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
+serve(rooms, { store, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });

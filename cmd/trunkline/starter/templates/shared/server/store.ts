@@ -1,4 +1,4 @@
-// Rooms are saved in PostgreSQL if DATABASE_URL is set, and otherwise in a directory. DATABASE_POOL sets the connection pool size.
+// Rooms are saved in PostgreSQL if DATABASE_URL is set, and otherwise in the directory STORE_DIR. DATABASE_POOL sets the connection pool size.
 import { postgresBucket, openPostgresPool } from "@trunkline/backend";
 import pg from "pg";
 

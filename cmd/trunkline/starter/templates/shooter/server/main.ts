@@ -5,5 +5,4 @@ import { store } from "./store.ts";
 // After a crash, a spare backend takes over once `grace` expires.
 // `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
 // `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
-// `storeGuard` keeps other clusters, such as staging, out of the database. Remove it if a serverless database must sleep while idle.
-serve(rooms, { store, storeGuard: "always", grace: 200, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
+serve(rooms, { store, grace: 200, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });

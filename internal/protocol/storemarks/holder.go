@@ -1,4 +1,4 @@
-package claims
+package storemarks
 
 import (
 	"encoding/json"
@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// holder is the content of a claim's file.
+// holder is the content of a Presence.
 type holder struct {
 	Host    string `json:"host"`
 	PID     int    `json:"pid"`
@@ -39,7 +39,7 @@ func (h holder) encode() []byte {
 }
 
 func decodeHolder(data []byte) (h holder) {
-	_ = json.Unmarshal(data, &h) // the holder of a corrupt file can still respond
+	_ = json.Unmarshal(data, &h) // the holder of a corrupt file counts as running
 	return h
 }
 
@@ -54,4 +54,10 @@ func (h holder) hasExited() bool {
 	}
 	defer func() { _ = process.Release() }()
 	return errors.Is(process.Signal(syscall.Signal(0)), os.ErrProcessDone)
+}
+
+// predatesBoot reports whether the holder had this host's name, but another boot ID. A cloned host looks the same.
+func (h holder) predatesBoot() bool {
+	theirs, ours := strings.Fields(h.Machine), strings.Fields(thisProcess().Machine)
+	return len(theirs) > 1 && len(ours) > 1 && theirs[0] == ours[0] && theirs[1] != ours[1]
 }

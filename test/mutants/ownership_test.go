@@ -1,0 +1,21 @@
+package mutants
+
+const (
+	goOwnership = "sdk/internal/commit/ownership.go"
+	jsOwnership = "sdk/js/backend/commit/ownership.js"
+)
+
+// ownershipMutants switch off the rules that keep a backend out of a foreign or outdated store.
+var ownershipMutants = []mutant{
+	{"a faulty store gets no room", "placement/store_marks.go", "b.StoreFault != wire.StoreSound || appStore", "appStore", "placement", "FaultyStore"},
+	{"an unchecked store gets no room", "placement/store_marks.go", "backend.StoreFault = wire.StoreUnchecked", "", "placement", "FaultyStore"},
+	{"a store's generation never falls", "placement/store_marks.go", "max(e.storeGeneration, r.Generation)", "r.Generation", "placement", "GenerationOnlyRises"},
+	{"only the app's store raises the generation", "placement/store_marks.go", " && b.Store == store", "", "placement", "GenerationOnlyRises"},
+	{"a foreign store is rejected", goOwnership, "case !mark.Admits(terms):", "case false:", "sdk/internal/commit", "ForeignStore"},
+	{"an outdated store is rejected", goOwnership, "mark.Generation < terms.Generation &&", "false &&", "sdk/internal/commit", "OutdatedStore"},
+	{"rooms wait for the verdict", goOwnership, "\tif v.isRejected() {", "\tif false {", "sdk/internal/commit", "ForeignStore"},
+	{"a commit raises the generation", goOwnership, "o.monitor.hasCommitted.Load()", "false", "sdk/internal/commit", "OutdatedStore"},
+	{"the newest mark decides a race", goOwnership, "mark.Owner != next.Owner ||", "", "sdk/internal/commit", "TwoClustersAtOnce"},
+	{"only a later incarnation takes a store", "internal/protocol/storemarks/marks.go", " && o.ClusterGeneration <= terms.ClusterGeneration", "", "sdk/internal/commit", "ForeignStore"},
+	{"a move needs a stopped game", "cmd/trunkline/storecopy/storecopy.go", "return c.RequireUnused(ctx)", "return nil", "cmd/trunkline", "StoreInUseAlone"},
+}
