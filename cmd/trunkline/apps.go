@@ -27,7 +27,7 @@ type appsCommand struct {
 		Add    secretAddCommand    `cmd:"" help:"Add a secret to an app. Existing secrets stay valid."`
 		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint, and disconnect its backends."`
 	} `cmd:"" help:"Rotate an app's secrets."`
-	AdoptStore adoptStoreCommand `cmd:"" help:"Give an app the store of one of its backends, and scan it for alarms. Rooms that this store lacks start empty."`
+	AdoptStore adoptStoreCommand `cmd:"" help:"Give an app and this cluster the store of one of the app's backends, and scan it for alarms. Rooms that this store lacks start empty."`
 	Route      routeCommand      `cmd:"" help:"Give an app its own host names, for unchanged clients and servers."`
 	Webhook    webhookCommand    `cmd:"" help:"Send an app's events to an HTTP receiver."`
 	Scaling    appScalingCommand `cmd:"" help:"Show how many backends an app needs, for autoscalers."`
