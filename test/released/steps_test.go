@@ -24,7 +24,10 @@ var projectEdits = []edit{
 }
 
 // checkoutEdits change the last release's pages and examples.
-var checkoutEdits = []edit{}
+var checkoutEdits = []edit{
+	{"define `save` without a store", "examples/chat/backend.mjs", "plain: true", "plain: true, store: false"},
+	{"define `save` without a store", "examples/chat/main.go", "Plain: true,", "Plain: true, NoStore: true,"},
+}
 
 // unreleasedSteps returns the rows of the changelog's upgrade steps since lastRelease.
 func unreleasedSteps(t *testing.T) []string {
