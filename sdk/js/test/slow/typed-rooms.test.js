@@ -444,7 +444,7 @@ test("a room stays as it is if its version is too new, or if its migration is mi
 const FORMAT_1 = '{"typedRoom":1,"version":1,"life":"abc","phase":"present","state":{"points":4},"fields":["points","bonus"],"online":["ann"],'
   + '"replies":[["ann",1800000000000,[["p",{"n":2,"value":4}],["p",{"n":3,"refused":"no","detail":"why"}],["q",{"n":2,"failed":true}]]]]}';
 
-test("the stored format is read and written as it was first released", async (t) => {
+test("the stored format is read and written as it was first released, with a shape added", async (t) => {
   const game = await start(t, { score: { save: () => FORMAT_1 } });
   await game.app.do("score", () => {});
   await game.crash({ score: Score });
@@ -453,5 +453,5 @@ test("the stored format is read and written as it was first released", async (t)
   assert.deepEqual(JSON.parse(await ann.next()), {
     sync: 4, version: 1, life: "abc", view: { points: 4 }, replies: [{ n: 2, value: 4 }, { n: 3, refused: "no", detail: "why" }],
   });
-  assert.equal(JSON.stringify(await game.stored("score")), FORMAT_1);
+  assert.equal(JSON.stringify(await game.stored("score")), FORMAT_1.replace(',"online"', ',"shape":{"points":"number","bonus":"number"},"online"'));
 });
