@@ -21,6 +21,7 @@ type edit struct {
 // projectEdits change every project that the last release's `trunkline new` creates.
 var projectEdits = []edit{
 	{"want guests", "server/main.ts", "{ store,", "{ store, login: { anonymous: true, nickname: true },"},
+	{"set `storeGuard`", "server/main.ts", ` storeGuard: "always",`, ""},
 }
 
 // checkoutEdits change the last release's pages and examples.
