@@ -47,7 +47,7 @@ type BackendConfig struct {
 	// the cluster prefers other backends for new rooms. If Load is set, its result replaces the session count as the measure
 	// of utilization. Zero means 1,000 rooms and any number of sessions.
 	Capacity int
-	// Login optionally sets the app's login providers.
+	// Login lists the login methods that the app allows. A new app allows none, except under `trunkline dev`.
 	Login *Login
 	// TLS is the optional TLS configuration. Its ServerName defaults to the host of the address.
 	TLS *tls.Config

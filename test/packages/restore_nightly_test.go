@@ -322,7 +322,7 @@ func (g *deployedGame) checkBackupSecrets() {
 func (g *deployedGame) checkFailingBackups() {
 	fra := g.world.servers["fra"]
 	g.write("server/main.ts", `import { serve } from "@trunkline/rooms"; import { rooms } from "./rooms.ts"; import { store } from "./store.ts";
-		serve(rooms, { store });`)
+		serve(rooms, { store, login: { anonymous: true, nickname: true } });`)
 	fra.run(pauseRetries + `mount -t tmpfs -o size=40m,mode=700 none /var/backups/game; cd /var/backups/game
 		for day in 1 2 3 4 5 6 7 8 9; do touch -d "2020-01-0$day" 2020010$day-040000.tar.gz; done
 		head -c 35M /dev/zero >filler; if systemctl start game-backup; then exit 1; fi

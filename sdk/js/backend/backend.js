@@ -90,7 +90,8 @@ export { issueToken } from "./token.js";
  * @property {string} [region] the backend's region. The default is that of the nearest node that the backend has used
  * @property {string} [version] the version of your program, which clients can require
  * @property {number} [capacity] a soft limit on the number of sessions and of rooms, for placing new rooms
- * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
+ * @property {object} [login] the login methods that the app allows, such as `{ anonymous: true, nickname: true }`. A new app allows
+ *   none, except under `trunkline dev`
  * @property {number} [maxMessage] the size limit for messages in bytes, 15 MiB by default
  * @property {number} [rejoinWait] the milliseconds that a session has to resume after a broken connection, 10,000 by default
  * @property {number} [grace] the milliseconds for which the backend keeps its rooms after its tunnel breaks, if that is less than the

@@ -91,7 +91,8 @@ export type Options = {
      */
     capacity?: number;
     /**
-     * the app's login providers, such as `{ nickname: {} }`
+     * the login methods that the app allows, such as `{ anonymous: true, nickname: true }`. A new app allows
+     * none, except under `trunkline dev`
      */
     login?: object;
     /**

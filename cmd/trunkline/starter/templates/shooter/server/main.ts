@@ -3,6 +3,7 @@ import { rooms } from "./rooms.ts";
 import { store } from "./store.ts";
 
 // After a crash, a spare backend takes over once `grace` expires.
+// `login` lets anyone play as a guest. Remove it once players have accounts.
 // `dryRun` makes each deploy test `join` and `tick` on copies of live rooms, so guard any side effects in them with `isDryRun()`.
 // `inspect` lets operators view and edit rooms. By default, only `npm run dev` sets INSPECT.
-serve(rooms, { store, grace: 200, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
+serve(rooms, { store, grace: 200, login: { anonymous: true, nickname: true }, dryRun: ["join", "tick"], inspect: process.env.INSPECT === "1" });
