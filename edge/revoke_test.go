@@ -170,3 +170,27 @@ func TestLoginMethodThatIsTurnedOffClosesItsSessions(t *testing.T) {
 		}
 	})
 }
+
+func TestHathoraBackendThatListsNoLoginAllowsGuests(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, _ *testNode) {
+		app, table := wire.AppIDOf(secret), owner.r.env.Table
+		for _, cmd := range table.RecordGuestApps() {
+			owner.placer.apply(cmd)
+		}
+		logins := apps.NewLogins(table, false)
+		owner.attachBackend(tunnel.Native, secret, "native")
+		if logins.LoginEnabled(app, "anonymous") {
+			t.Error("a native backend has turned guests on")
+		}
+
+		owner.attachBackend(tunnel.Legacy, secret, "hathora")
+		if !logins.LoginEnabled(app, "anonymous") {
+			t.Error("guests are off")
+		}
+
+		owner.placer.apply(&placement.Register{App: app, BackendName: "other", Node: owner.placer.node, Login: []byte(`{"oidc":{}}`)})
+		if logins.LoginEnabled(app, "anonymous") {
+			t.Error("guests are on, although another backend lists the methods")
+		}
+	})
+}

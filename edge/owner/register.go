@@ -3,6 +3,7 @@ package owner
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -162,11 +163,25 @@ func (r *registrar) register(ctx context.Context, p Process, reg *tunnel.Registr
 	return refusedNameInUse
 }
 
+// loginOf returns the login configuration to store for a backend. A Hathora program that lists no method gets guests by default.
+func loginOf(reg *tunnel.Registration) json.RawMessage {
+	if reg.Kind != tunnel.Legacy {
+		return reg.Login
+	}
+
+	var methods map[string]json.RawMessage
+	isEmptyObject := json.Unmarshal(reg.Login, &methods) == nil && len(methods) == 0
+	if len(reg.Login) == 0 || isEmptyObject {
+		return json.RawMessage(`{"guestsByDefault":true}`)
+	}
+	return reg.Login
+}
+
 func (r *registrar) requestFor(p Process, reg *tunnel.Registration) placement.RegisterRequest {
 	previous, _ := lookupProcess(r.env.Table, p)
 	q := placement.RegisterRequest{
 		App: p.App, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Serial,
-		Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version, Store: reg.Store, IsUnchecked: isUnchecked(r.env, p.App, reg),
+		Capacity: reg.Capacity, Login: loginOf(reg), Version: reg.Version, Store: reg.Store, IsUnchecked: isUnchecked(r.env, p.App, reg),
 		Region: placement.FoldRegion(r.regions.choose(p, reg, previous.Region, r.env.Config.Region)),
 		Secret: placement.SecretOf(string(reg.Secret)),
 	}
