@@ -8,6 +8,9 @@ import { commonPrefix, forEachObject } from "./shallow.js";
 /** @import { Path } from "./constants.js" */
 /** @import { Engine, Guards, Transaction } from "./engine.js" */
 
+/** How far from the end of the list a replaced array is looked for. */
+const MAX_SEARCH = 64;
+
 let lastID = 0;
 
 /** The engine that runs each function on a Draft of its own. @type {Engine} */
@@ -26,8 +29,8 @@ export class Draft {
   #root;
   /** @type {Sealer | undefined} */
   #sealer;
-  /** The objects that the function has assigned. @type {Set<object> | undefined} */
-  #added;
+  /** The objects that the function has assigned. @type {object[]} */
+  #added = [];
   #hider = new PrototypeHider();
 
   /** @param {object} before @param {Guards} guards */
@@ -57,11 +60,11 @@ export class Draft {
     let start = 0;
     if (Array.isArray(value) && Array.isArray(replaced)) {
       start = commonPrefix(value, replaced);
-      this.#added?.delete(replaced); // a loop may create thousands
+      const index = this.#added.indexOf(replaced, -MAX_SEARCH);
+      if (index >= 0) this.#added.splice(index, 1); // a loop may create thousands
     }
     const object = this.#track(value, path, start);
-    this.#added ??= new Set();
-    this.#added.add(object);
+    this.#added.push(object);
     return object;
   }
 
@@ -90,7 +93,7 @@ export class Draft {
   /** @param {boolean} hasSucceeded */
   end(hasSucceeded) {
     this.#hider.end();
-    if (!hasSucceeded && this.#added) this.constants.search([...this.#added]); // no trap sees `p.bag = EMPTY` on an added object
+    if (!hasSucceeded) this.constants.search(this.#added); // no trap sees `p.bag = EMPTY` on an added object
   }
 
   /** @param {object} value @param {Path} path @param {number} start the items before it are tracked @returns {any} */

@@ -3,7 +3,8 @@
 import { createRequire } from "node:module";
 import { inspect } from "node:util";
 
-const require = createRequire(import.meta.url);
+/** Some builds of Node lack the inspector, and a CommonJS bundle lacks `import.meta.url`. */
+const loadBuiltin = createRequire(process.execPath);
 const HANDOVER = "trunkline.liveObjects";
 
 /** Returns every object that inherits from Object.prototype, or undefined if the runtime cannot list them. */
@@ -20,7 +21,7 @@ export function liveObjects() {
 
 /** A session in the same thread responds synchronously, and opens no port. @returns {object[]} */
 function listWithInspector() {
-  const session = new (require("node:inspector").Session)();
+  const session = new (loadBuiltin("node:inspector").Session)();
   /** @param {string} method @param {object} parameters @returns {any} */
   function post(method, parameters) {
     let response;
@@ -58,7 +59,7 @@ function listWithoutInspector() {
   Object.setPrototypeOf(DOMException.prototype, null);
   Object.defineProperty(Object.prototype, Symbol.toStringTag, { get, configurable: true });
   try {
-    require("node:v8").queryObjects(Object, { format: "summary" });
+    loadBuiltin("node:v8").queryObjects(Object, { format: "summary" });
   } finally {
     Reflect.deleteProperty(Object.prototype, Symbol.toStringTag);
     Object.setPrototypeOf(DOMException.prototype, errorPrototype);
