@@ -1,6 +1,6 @@
 // The objects that handlers receive.
 
-import { CloseError, warnUnknownKeys } from "./checks.js";
+import { CloseError, checkOptions } from "./checks.js";
 import { fetchFromRoom } from "./requests/room-fetch.js";
 import { Ticker } from "./room/ticker.js";
 /** @import { Info } from "./tunnel/bodies.js" */
@@ -10,13 +10,6 @@ import { Ticker } from "./room/ticker.js";
 /** @import { SessionState } from "./sessions/session.js" */
 
 const BROADCAST_OPTIONS = ["except", "unreliable"], SEND_OPTIONS = ["unreliable"], POST_OPTIONS = ["region"];
-
-/** An ignored option, such as `to` or `exclude`, would send a private message to everyone. @param {object} options */
-function checkBroadcastOptions(options) {
-  for (const key in options) {
-    if (!BROADCAST_OPTIONS.includes(key)) throw new TypeError(`unknown broadcast option ${key}: use except or unreliable, or session.send for one session`);
-  }
-}
 
 /**
  * A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend.
@@ -79,7 +72,7 @@ export class Room {
    *   running or has a home stays where it is. An empty or unknown region means the region of this backend's node
    */
   post(target, data, options = {}) {
-    warnUnknownKeys("post", options, POST_OPTIONS);
+    checkOptions("post", options, POST_OPTIONS);
     this.#state.posts.post(target, data, options?.region);
   }
 
@@ -153,7 +146,7 @@ export class Room {
    */
   broadcast(data, options = {}) {
     const { except, unreliable = false } = options;
-    checkBroadcastOptions(options);
+    checkOptions("broadcast", options, BROADCAST_OPTIONS);
     if (except && !(except instanceof Session)) throw new TypeError("except must be one session, such as the argument of a handler");
     return this.#state.sessions.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
   }
@@ -266,7 +259,7 @@ export class Session {
    */
   send(data, options = {}) {
     const { unreliable = false } = options;
-    warnUnknownKeys("send", options, SEND_OPTIONS);
+    checkOptions("send", options, SEND_OPTIONS);
     return this.#state.send(this.#state.room.checkSend(data, unreliable), unreliable);
   }
 

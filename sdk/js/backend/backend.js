@@ -65,8 +65,9 @@ export { issueToken } from "./token.js";
 /** @typedef {import("./requests/requests.js").Caller} Caller */
 /** @template [SessionData=any] @typedef {import("./room/failures.js").Failure<SessionData>} Failure */
 /**
- * What a room does after an exception. "continue" keeps the handler's changes, and counts its event as handled. "reload", or no result,
- * logs the exception, drops the uncommitted changes and releases the room.
+ * What a room does after an exception. "continue" keeps the handler's changes, and counts its event as handled. "reload" logs the
+ * exception, drops the uncommitted changes and releases the room. So does no result, except that without a store, an exception for a
+ * session then closes only that session.
  * @typedef {"continue" | "reload" | void} Recovery
  */
 /** @typedef {{ retries: number }} AlarmInfo `retries` counts the failed runs of the handler for this alarm */
@@ -136,7 +137,7 @@ export { issueToken } from "./token.js";
  *   are committed once. Throw a CloseError to refuse the post, or one with a code from 4100 to 4399 to get it again later. After any other
  *   exception it runs again for a day
  * @property {(room: Room<R, S>, failure: PostFailure) => unknown} [postFailed] runs once for each post of this room that is given up. If it throws,
- *   it runs again for a day
+ *   it runs again for a day. Without it, or if it returns "keep", the post becomes a dead letter
  * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`: a string, bytes or a `Rope`. With `store: false`, it runs
  *   only before a move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or

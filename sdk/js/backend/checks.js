@@ -61,9 +61,14 @@ export function warnOnce(message) {
   console.warn(message);
 }
 
-/** Warns of each key that a function ignores. @param {string} caller @param {object} options @param {string[]} known */
-export function warnUnknownKeys(caller, options, known) {
-  for (const key in options) if (!known.includes(key)) warnOnce(`trunkline: ${caller} ignores the unknown option ${key}; use ${known.join(", ")}`);
+/**
+ * Throws for an unknown option. Ignoring one could broadcast a private message, widen a token or select another store.
+ * @param {string} caller @param {object} options @param {string[]} known
+ */
+export function checkOptions(caller, options, known) {
+  for (const key in options) {
+    if (!known.includes(key)) throw new TypeError(`${caller}: unknown option ${key}; use ${known.join(", ")}`);
+  }
 }
 
 /** @typedef {string | ArrayBuffer | ArrayBufferView} Data */

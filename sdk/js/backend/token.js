@@ -1,5 +1,5 @@
 import { createPrivateKey, hkdfSync, sign } from "node:crypto";
-import { checkInteger, checkText, warnOnce, warnUnknownKeys } from "./checks.js";
+import { checkInteger, checkOptions, checkText, warnOnce } from "./checks.js";
 import { SECRET_WAS_CLEANED, appOf, attachedReadings, readSecret, trim } from "./secret.js";
 
 // The PKCS #8 encoding of an Ed25519 key is this prefix and the seed (RFC 8410).
@@ -31,7 +31,7 @@ export function issueToken(secret, claims) {
 /** @param {string} secret @param {UserToken} claims @param {true} [server] the claim that makes `caller.server` true */
 export function signToken(secret, claims, server) {
   const { user, name, room, data, lifetime = 3600, exactSecret } = claims, readings = readSecret(secret, exactSecret);
-  warnUnknownKeys("issueToken", claims, CLAIM_NAMES);
+  checkOptions("issueToken", claims, CLAIM_NAMES);
   checkText("user", user, 1, 255);
   if (name !== undefined) checkText("name", name, 0, 256);
   if (room !== undefined) checkText("room", room, 1, 64);

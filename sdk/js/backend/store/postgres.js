@@ -1,6 +1,6 @@
 // The bucket in a table of PostgreSQL. sdk/store/postgres.go has the same table and statements.
 
-import { checkText, warnOnce, warnUnknownKeys } from "../checks.js";
+import { checkOptions, checkText, warnOnce } from "../checks.js";
 import { refuseHiddenLocation } from "./location.js";
 import { allowPeeks } from "./peek.js";
 import { createPrivately, publicRoles } from "./postgres-access.js";
@@ -119,7 +119,7 @@ function readOnlyBucket(sql, run) {
 function checkArguments(pool, options) {
   if (typeof pool?.query !== "function") throw new TypeError("invalid pool: pass a Pool of the package pg, or an object with query(text, values)");
   if (typeof options !== "object" || !options) throw new TypeError('invalid options of postgresBucket: pass an object such as { prefix: "chess" }');
-  warnUnknownKeys("postgresBucket", options, ["prefix", "table"]);
+  checkOptions("postgresBucket", options, ["prefix", "table"]);
 
   const { prefix = "", table = "trunkline_files" } = options;
   if (checkText("prefix", prefix, 0, MAX_PREFIX).includes(0)) throw new TypeError("invalid prefix: remove its NUL characters");

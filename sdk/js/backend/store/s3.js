@@ -1,7 +1,7 @@
 // The bucket for servers with the API of Amazon S3.
 
 import { posix } from "node:path";
-import { warnUnknownKeys } from "../checks.js";
+import { checkOptions } from "../checks.js";
 import { refuseHiddenLocation } from "./location.js";
 import { CredentialsSource } from "./s3-credentials.js";
 import { S3Request, withDeadline } from "./s3-request.js";
@@ -47,7 +47,7 @@ const elements = (xml, name) => [...xml.matchAll(new RegExp(`<${name}>([^<]*)</$
  * @param {S3Options} options @returns {Bucket}
  */
 export function s3Bucket(options) {
-  warnUnknownKeys("s3Bucket", options, OPTION_NAMES);
+  checkOptions("s3Bucket", options, OPTION_NAMES);
   const base = String(options.url).trim().replace(/\/$/, ""), credentials = new CredentialsSource(options);
   const key = (/** @type {string[]} */ ...parts) => posix.join("/", options.prefix ?? "", ...parts).slice(1);
   /** @param {string} method @param {string} folder @param {string} name @param {Buffer} [body] */

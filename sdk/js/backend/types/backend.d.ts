@@ -202,7 +202,7 @@ export type Handlers<R = any, S = any> = {
     post?: (room: Room<R, S>, data: Buffer, info: PostInfo) => unknown;
     /**
      * runs once for each post of this room that is given up. If it throws,
-     * it runs again for a day
+     * it runs again for a day. Without it, or if it returns "keep", the post becomes a dead letter
      */
     postFailed?: (room: Room<R, S>, failure: PostFailure) => unknown;
     /**

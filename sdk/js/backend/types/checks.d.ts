@@ -24,8 +24,11 @@ export declare function checkRegion(field: string, region: string): void;
 export declare function checkKeys(kind: string, object: object, known: string[]): void;
 /** Prints each warning once per process. @param {string} message */
 export declare function warnOnce(message: string): void;
-/** Warns of each key that a function ignores. @param {string} caller @param {object} options @param {string[]} known */
-export declare function warnUnknownKeys(caller: string, options: object, known: string[]): void;
+/**
+ * Throws for an unknown option. Ignoring one could broadcast a private message, widen a token or select another store.
+ * @param {string} caller @param {object} options @param {string[]} known
+ */
+export declare function checkOptions(caller: string, options: object, known: string[]): void;
 export type Data = string | ArrayBuffer | ArrayBufferView;
 /** @typedef {string | ArrayBuffer | ArrayBufferView} Data */
 /** @param {Data} data @param {number} limit @param {string} [name] what the error calls the data */

@@ -56,34 +56,17 @@ test("with open apps, an app that exists with the white space stays in use", asy
   assert.equal(audience(), appOf(secret));
 });
 
-test("an unknown option causes one warning", async (t) => {
-  const { mock } = t.mock.method(console, "warn", () => {});
-  issueToken(SECRET, { user: "ann", rooms: "lobby" });
-  s3Bucket({ url: "http://127.0.0.1/b", accessKeyId: "a" });
-  const { router, receive } = startRouter({
-    join(room, session) {
-      for (let i = 0; i < 2; i++) session.send("x", { reliable: false });
-    },
-  });
-  receive(open);
-  await router.flush();
-  assert.deepEqual(mock.calls.map((call) => /unknown option (\w+)/.exec(call.arguments[0])[1]), ["rooms", "accessKeyId", "reliable"]);
-});
+test("an unknown option throws, because ignoring it could leak or misplace data", async () => {
+  assert.throws(() => issueToken(SECRET, { user: "ann", rooms: "lobby" }), /issueToken: unknown option rooms/);
+  assert.throws(() => s3Bucket({ url: "http://127.0.0.1/b", prefx: "a" }), /s3Bucket: unknown option prefx/);
 
-test("a broadcast with an unknown option throws, because it may be meant for one player", async () => {
-  const errors = [];
-  const { router, receive } = startRouter({
-    join(room, session) {
-      for (const options of [{ to: session }, { exclude: session }, session, "ann"]) {
-        try {
-          room.broadcast("secret", options);
-        } catch (error) {
-          errors.push(/^unknown broadcast option/.test(error.message));
-        }
-      }
-    },
-  });
+  let joined;
+  const { router, receive } = startRouter({ join: (room, session) => joined = { room, session } });
   receive(open);
   await router.flush();
-  assert.deepEqual(errors, [true, true, true, true]);
+  const { room, session } = joined;
+  for (const options of [{ to: session }, { exclude: session }, session, "ann"]) {
+    assert.throws(() => room.broadcast("secret", options), /broadcast: unknown option/);
+  }
+  assert.throws(() => session.send("x", { reliable: false }), /send: unknown option reliable/);
 });
