@@ -198,6 +198,23 @@ func TestRunningBackendNoticesThatItsStoreWentBack(t *testing.T) {
 	})
 }
 
+// Proves rule 39.1.
+func TestRunningRoomsFollowTheAdoptedStore(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		a := newCounterApp(t, harness.NewServe) // its rooms stay loaded, and keep committing
+		a.start("former", store.Dir(a.dir))
+		a.expectPost("lobby", "200 1")
+		a.start("fresh", store.Dir(harness.MemoryDir(t)))
+		a.adopt("fresh")
+		time.Sleep(2 * time.Minute) // the former backend notices at its next raise
+		a.expectPost("lobby", "200 1")
+		if rooms := a.node.Backends(a.app)["former"].Rooms; rooms != 0 {
+			t.Errorf("the former store still has %d rooms", rooms)
+		}
+	})
+}
+
 // Rule 39.8: The generation rises about once a minute while rooms commit, and an idle backend leaves its store alone.
 func TestGenerationFollowsCommitsAndLetsAnIdleStoreSleep(t *testing.T) {
 	testOwnership(t, func(a *counterApp, stop func()) {

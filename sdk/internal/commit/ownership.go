@@ -56,6 +56,7 @@ type Ownership struct {
 type verdict struct {
 	fault      wire.StoreFault
 	isOther    bool   // the app has another store, so the node sends no room
+	isReplaced bool   // the app has another store, but once had this one, so the backend may still have rooms
 	generation uint32 // 0 unless the backend has raised it
 	owner      wire.Incarnation
 }
@@ -88,11 +89,11 @@ func (o *Ownership) setHint(mark storemarks.Mark) {
 	o.hint = wire.StoreHint{IsSet: true, Owner: mark.Incarnation.Prefix(), Generation: mark.Generation}
 }
 
-// IsRejected reports whether the store is foreign or outdated.
+// IsRejected reports whether the store is foreign, outdated or replaced.
 func (o *Ownership) IsRejected() bool { return o.current().isRejected() }
 
 func (v verdict) isRejected() bool {
-	return v.fault == wire.StoreForeign || v.fault == wire.StoreOutdated
+	return v.fault == wire.StoreForeign || v.fault == wire.StoreOutdated || v.isReplaced
 }
 
 func (o *Ownership) current() verdict {
@@ -159,15 +160,19 @@ func (o *Ownership) RaiseLast() {
 
 // Leave removes the backend's presence. Call it after the rooms have stopped.
 func (o *Ownership) Leave() {
-	o.mu.Lock()
-	presence := o.presence
-	o.mu.Unlock()
+	presence := o.currentPresence()
 	if presence == (storemarks.Presence{}) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
 	defer cancel()
 	_ = presence.Remove(ctx, o.bucket) // otherwise the next raise removes it
+}
+
+func (o *Ownership) currentPresence() storemarks.Presence {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.presence
 }
 
 // step raises the generation if rooms have committed and the last raise is at least minAge old, and does whatever else is due.
@@ -253,7 +258,7 @@ func (o *Ownership) examine(ctx context.Context, terms wire.StoreTerms, link *no
 	case terms.IsDevelopment:
 		return verdict{}, nil, nil
 	case o.isOther(terms):
-		return verdict{isOther: true}, nil, nil
+		return verdict{isOther: true, isReplaced: o.currentPresence() != storemarks.Presence{}}, nil, nil
 	case mark.Generation < terms.Generation && !wasCleanedUp:
 		return verdict{fault: wire.StoreOutdated}, nil, nil
 	}
@@ -280,7 +285,8 @@ func (o *Ownership) raise(ctx context.Context, next storemarks.Mark, terms wire.
 	o.mu.Lock()
 	o.presence = presence
 	o.mu.Unlock()
-	return verdict{generation: mark.Generation}, files, presence.Write(ctx, o.bucket, files)
+	// Only the write has shown its mark to be durable. A later one may still be on its way to a standby.
+	return verdict{generation: next.Generation}, files, presence.Write(ctx, o.bucket, files)
 }
 
 // confirmID prevents a verdict on the empty directory below a lost mount, and a mark in a store that a copy has closed.

@@ -202,7 +202,8 @@ export class StoreOwnership {
 
     this.#presence = presenceFile(link.cluster, link.backend);
     if (!mark.files.includes(this.#presence)) await writePresence(this.#bucket, this.#presence);
-    return { fault: SOUND, generation: mark.generation, files: mark.files };
+    // Only the write has shown its mark to be durable. A later one may still be on its way to a standby.
+    return { fault: SOUND, generation, files: mark.files };
   }
 
   /** Prevents a verdict on the empty directory below a lost mount, and a mark in a store that a copy has closed. */
@@ -215,7 +216,8 @@ export class StoreOwnership {
   #decide(verdict, link) {
     const former = this.#verdict;
     this.#verdict = verdict;
-    this.#monitor.isRejected = verdict.fault !== SOUND;
+    const isReplaced = Boolean(verdict.problem && this.#presence); // the store was the app's, so the backend may still have rooms
+    this.#monitor.isRejected = verdict.fault !== SOUND || isReplaced;
     if (this.#monitor.isRejected) this.#monitor.hold();
     else this.#monitor.release();
 

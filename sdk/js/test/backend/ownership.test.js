@@ -167,6 +167,18 @@ test("neither a development cluster, an older node nor an app with another store
   }
 });
 
+// Proves rule 39.1.
+test("a running backend stops writing to a store that its app has left", async (t) => {
+  const cluster = new Cluster("a"), backend = await start(t, newStore(), cluster);
+  await backend.commit();
+  cluster.store = 8;
+  await pass(65_000);
+  assert.equal(await backend.commit(), false);
+  cluster.store = 7;
+  await pass(3000);
+  assert.equal(await backend.commit(), true);
+});
+
 test("a backend without a store learns that its app has one", async () => {
   for (const [kind, count] of [[{}, 1], [{ store: 0 }, 0], [{ isDevelopment: true }, 0]]) {
     const lines = [];
