@@ -127,9 +127,10 @@ func (p *fakePlacer) LeaseID() wire.LeaseID   { return p.node }
 
 // chooseBackend returns p.preferredBackend if that backend belongs to the app. Otherwise it returns the app's first backend,
 // skipping avoid if possible.
-func (p *fakePlacer) chooseBackend(app wire.AppID, avoid wire.BackendID, version string, needs placement.Needs) (wire.BackendID, error) {
+func (p *fakePlacer) chooseBackend(app wire.AppID, avoid wire.BackendID, version string) (wire.BackendID, error) {
+	entry, _ := p.table.App(app)
 	list := slices.DeleteFunc(p.table.Backends(app), func(b placement.Backend) bool {
-		return version != "" && b.Version != version || !needs.AllowsStore(b.Store)
+		return version != "" && b.Version != version || b.LacksStore(entry.Store)
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,7 +150,7 @@ func (p *fakePlacer) chooseBackend(app wire.AppID, avoid wire.BackendID, version
 }
 
 func (p *fakePlacer) Create(_ context.Context, q placement.CreateRequest) (placement.Placed, error) {
-	to, err := p.chooseBackend(q.App, q.Avoid, q.Version, placement.Needs{})
+	to, err := p.chooseBackend(q.App, q.Avoid, q.Version)
 	if err != nil {
 		return placement.Placed{}, err
 	}
@@ -181,7 +182,7 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 	if known && !row.Free {
 		return row, nil
 	}
-	to, err := p.chooseBackend(q.App, q.Avoid, q.Version, p.table.Needs(q.App, q.Room))
+	to, err := p.chooseBackend(q.App, q.Avoid, q.Version)
 	if err != nil {
 		return placement.Row{}, err
 	}

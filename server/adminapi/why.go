@@ -77,6 +77,10 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	}
 	out.RoomHistory = history.Merge(histories)
 	if len(out.Assignments) == 0 && out.Room.Alarm == nil {
+		if h.cluster.Table().AwaitsStore(f.App, id) {
+			return nil, admin.NotFound.Errorf("room %q has no history, and cannot open, because no backend has the app's store; "+
+				"see 'trunkline backends', and correct their store or run 'trunkline apps adopt-store BACKEND'", f.Room)
+		}
 		return nil, roomWithoutHistory(f.Room)
 	}
 	if out.Assignments == nil { // an unloaded room can outlast its history

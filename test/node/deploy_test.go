@@ -124,6 +124,7 @@ func TestDeployWithTheWrongStoreDestroysNothing(t *testing.T) {
 	f.awaitOverdue(t, "the room's store")
 	f.expect(t, `(?s)other-store.*adopt-store \d+`, "backends")
 	f.expect(t, "No backend has its store", "rooms", "why", "auction")
+	f.expect(t, "cannot open.*adopt-store", "rooms", "why", "new-room")
 	stop()
 
 	stop = f.deploy(t, "rolled-back", "", right)

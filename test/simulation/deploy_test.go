@@ -23,7 +23,7 @@ func (w *world) planDeploys() {
 		})
 	}
 	w.after(w.between(firstFaultAt, w.lastFaultAt), func() {
-		if w.leader.table.Needs(app, 0).AppStore == 0 { // the first store that gets a room is the right one by definition
+		if entry, _ := w.leader.table.App(app); entry.Store == 0 { // the first store that gets a room is the right one by definition
 			return
 		}
 		rollbackAfter := w.faultLength()
@@ -56,6 +56,9 @@ func (n *node) choose(room wire.RoomID, in placement.Inputs) (wire.BackendID, er
 	if backend, live := n.table.Backend(to); err == nil && live && n == n.w.leader {
 		n.checkChoice(room, backend)
 	}
+	if err != nil && n.table.AwaitsStore(app, room) {
+		n.reach("a room waits for its store", uint64(room))
+	}
 	return to, err
 }
 
@@ -68,10 +71,7 @@ func (n *node) checkChoice(room wire.RoomID, to placement.Backend) {
 		}
 	}
 	if to.Store == wrongStore {
-		n.reach("the wrong store gets a room", uint64(room))
-		if len(history.state.Content) > 0 || history.state.Alarm.Time != 0 {
-			n.w.failf("stores: room %d is stored, and gets a backend with another store", room)
-		}
+		n.w.failf("stores: room %d gets a backend with another store", room)
 	}
 }
 

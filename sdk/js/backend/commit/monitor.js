@@ -19,6 +19,8 @@ export { DEGRADED, FAILED } from "./health.js";
  * @typedef {{ kind: CallKind, start: number, progressAt: number, silentMs: number }} CheckCall
  */
 
+/** @typedef {{ ended: Promise<void>, end(): void, fail(error: Error): void }} Hold a time during which the rooms' calls wait */
+
 /** The pause between two checks, and the age at which a room's call counts as slow. */
 const CHECK_INTERVAL_MS = 1000;
 /** A check hangs after HANG_AFTER_MS in which no call makes progress. Timer steps count that time, so a blocked event loop is no hang. */
@@ -70,7 +72,7 @@ export class StoreMonitor {
   #checkFile;
   /** The bucket's errors, with the call that has thrown them. @type {WeakMap<object, CallKind | undefined>} */
   #errors = new WeakMap();
-  /** What the rooms' calls wait for. It stays if it rejects. @type {{ ended: Promise<void>, end(): void, fail(error: Error): void } | undefined} */
+  /** What the rooms' calls wait for. It stays if it rejects. @type {Hold | undefined} */
   #hold;
 
   /** @param {Bucket} bucket @param {Log} log */
@@ -130,7 +132,8 @@ export class StoreMonitor {
   /** Makes the rooms' calls wait until `release`, because the backend may not use the store. */
   hold() {
     if (this.#hold) return;
-    const hold = { ended: Promise.resolve(), end() {}, fail(/** @type {Error} */ _error) {} };
+    /** @type {Hold} */
+    const hold = { ended: Promise.resolve(), end() {}, fail() {} };
     hold.ended = new Promise((end, fail) => Object.assign(hold, { end, fail }));
     hold.ended.catch((error) => this.#errors.set(error, undefined));
     this.#hold = hold;
