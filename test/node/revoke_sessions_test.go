@@ -61,7 +61,7 @@ func streamForAMinute(w http.ResponseWriter, req *http.Request) {
 	for i := 0; i < 60 && req.Context().Err() == nil; i++ {
 		_, _ = io.WriteString(w, ".")
 		_ = http.NewResponseController(w).Flush()
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // a byte counts a second
 	}
 }
 
@@ -185,7 +185,7 @@ func TestSessionBelongsToTheSecretOfItsLatestToken(t *testing.T) {
 		connects := len(client.Connects.All())
 
 		r.removeOldSecret(t)
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // a reconnect would happen by then
 		client.SendText(t, "still here")
 		client.Expect(t, "still here")
 		if got := len(client.Connects.All()); got != connects {
@@ -202,13 +202,13 @@ func TestPlainWebSocketEndsWithItsToken(t *testing.T) {
 		sockets := r.openPlainSockets(t, token)
 		hathora := r.openHathoraSocket(t, token)
 
-		time.Sleep(110 * time.Second)
+		time.Sleep(110 * time.Second) // until just before the expiry
 		for name, codes := range sockets {
 			if got := codes.All(); len(got) > 0 {
 				t.Errorf("%s closed with %d before its token expired", name, got)
 			}
 		}
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // past the expiry and the next sweep
 		expectTokenExpired(t, sockets)
 		if got := hathora.All(); len(got) > 0 {
 			t.Errorf("Hathora's client closed with %d, although its SDK does not log in again", got)
