@@ -51,6 +51,7 @@ func upgradeLastRelease(t *testing.T, regions ...string) {
 	bots := g.startLedger(regions...)
 
 	g.run(fmt.Sprintf("PATH=%q:$PATH\n%s", filepath.Dir(harness.Binary(t)), installPage(t, "trunkline upgrade")))
+	g.replace("server/main.ts", `storeGuard: "always", `, "") // the changelog's only step for this starter
 	g.run(commitAll)
 	g.env = append(g.env, "TRUNKLINE="+harness.Binary(t))
 	operate("status") // the new command, with the old hosts
