@@ -2,6 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { memoryBucket } from "../../backend/testing/backend.js";
 import { Room, call, isDryRun, task } from "../../rooms/server/rooms.js";
 import { note, serveInFleet } from "./typed-process.js";
 
@@ -90,4 +91,5 @@ const chat = {
 
 const tls = { ciphers: "PSK+HIGH", pskCallback: () => ({ psk: Buffer.alloc(32), identity: "test" }), checkServerIdentity() {} };
 const network = TUNNEL && { nodes: TUNNEL, fixedNodes: true, plain: !USES_TLS, tls };
-await serveInFleet({ table: Table, arena: Arena, chat }, { functionTimeout: TIMEOUT === "default" ? undefined : Number(TIMEOUT), ...network });
+const store = process.permission && memoryBucket(); // the permission model forbids fsync
+await serveInFleet({ table: Table, arena: Arena, chat }, { functionTimeout: TIMEOUT === "default" ? undefined : Number(TIMEOUT), store, ...network });
