@@ -90,8 +90,12 @@ export function typedProject(t) {
  */
 export function loadAlone(Class, { saved, ...options } = {}) {
   const warnings = [], { kinds } = handlersOf({ test: Class }, { log: { warn: (line) => warnings.push(line) }, ...options });
+  return loadWith(kinds.test, saved, warnings);
+}
+
+function loadWith(handlers, saved, warnings) {
   const room = { name: "test", saved, alarm: null, track: (_, action) => action(), setAlarm() {}, checkPosts() {}, storeWhen() {}, skipCommitWhen() {}, signal: new AbortController().signal, committed: async () => false, do() {} };
-  kinds.test.load(room);
+  handlers.load(room);
   const { host } = room.data, engine = new Mirror();
   return {
     warnings,
@@ -99,6 +103,7 @@ export function loadAlone(Class, { saved, ...options } = {}) {
     run: (action, access) => host.run({ name: "act", action: () => action(host.instance.object), returns: true, access }),
     tick: (action) => host.run({ name: "act", action: () => action(host.instance.object), returns: true, engine }),
     save: () => Buffer.from(host.record.encode()),
+    reload: () => loadWith(handlers, Buffer.from(host.record.encode()), warnings),
   };
 }
 
@@ -106,10 +111,22 @@ export function loadAlone(Class, { saved, ...options } = {}) {
 export const describeBuiltins = () => [Object, Array, Function, Object.prototype, Array.prototype, Function.prototype, {}.toString, [].push]
   .map((object) => Object.entries(Object.getOwnPropertyDescriptors(object)).sort(([a], [b]) => a.localeCompare(b)));
 
+/** Numbers the objects in a value, in the order of their places. An object that is in two places has the same number in both. */
+export function identitiesOf(value, numbers = new Map()) {
+  if (typeof value !== "object" || !value) return [];
+  if (!numbers.has(value)) numbers.set(value, numbers.size);
+  return [numbers.get(value), ...Object.values(value).flatMap((part) => identitiesOf(part, numbers))];
+}
+
 /** Reports whether a value has an object in two places. */
-export function hasAlias(value, seen = new Set()) {
-  if (typeof value !== "object" || !value) return false;
-  if (seen.has(value)) return true;
-  seen.add(value);
-  return Object.values(value).some((part) => hasAlias(part, seen));
+export const hasAlias = (value) => identitiesOf(value).some((number, i) => number !== i);
+
+/** Copies a model's state as a room does: each place gets its own copy of a constant, and other objects keep their places. */
+export function stored(value, constants = [], copies = new Map()) {
+  if (typeof value !== "object" || !value) return value;
+  if (copies.has(value)) return copies.get(value);
+  const copyPart = (part) => stored(part, constants, copies);
+  const result = Array.isArray(value) ? value.map(copyPart) : Object.fromEntries(Object.entries(value).map(([key, part]) => [key, copyPart(part)]));
+  if (!constants.includes(value)) copies.set(value, result);
+  return result;
 }

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import _ from "lodash";
 import { z } from "zod";
 import { Room, call, copy, refuse } from "../../rooms/server/rooms.js";
-import { hasAlias, seeded, start } from "../typed.js";
+import { hasAlias, identitiesOf, seeded, start, stored } from "../typed.js";
 
 const SEEDS = Number(process.env.SEEDS ?? 4), FUNCTIONS = 120, STEPS = 8, MAX_STATE = 20_000, KEYS = ["a", "b", "c", "n", "7", "length"];
 const QUIET = { info() {}, warn() {}, error() {} };
@@ -163,12 +163,13 @@ test("random functions give the same results, views and saved bytes as on plain 
       } else {
         assert.deepEqual(result, expected.code ?? expected, name);
         ends.add(expected.code ?? "returned");
-        if (!expected.code) expectedState = model;
+        if (!expected.code) expectedState = stored(model);
         saved = text(expectedState);
       }
 
       assert.deepEqual([ann.state, bob.state], [JSON.parse(saved), JSON.parse(text(viewOf(JSON.parse(saved), "bob")))], name);
       assert.equal(text((await game.stored(`game:g${seed}`)).state), saved, name);
+      assert.deepEqual(identitiesOf([...snapshots.keys()].at(-1)), identitiesOf(expectedState), name);
     }
     for (const [state, before] of snapshots) assert.equal(text(state), before);
     snapshots.clear();

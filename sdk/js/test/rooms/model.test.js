@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Room, copy, refuse } from "../../rooms/server/rooms.js";
-import { describeBuiltins, hasAlias, loadAlone, seeded } from "../typed.js";
+import { describeBuiltins, hasAlias, identitiesOf, loadAlone, seeded, stored } from "../typed.js";
 
 const SEEDS = Number(process.env.SEEDS ?? 6), ROOMS = 4, FUNCTIONS = 60, MAX_STATE = 3000;
 const KEYS = ["a", "b", "c", "a", "b", "c", "constructor", "toString"], CLIENT_KEYS = ["a", "__proto__", "constructor", "prototype", "toString", "push"];
@@ -45,8 +45,7 @@ class Script {
   }
 
   /** Returns a constant, or an object around it. */
-  constant() {
-    const constant = this.pick(this.constants);
+  constant(constant = this.pick(this.constants)) {
     return this.pick([constant, constant, [constant], { b: constant }]);
   }
 
@@ -92,8 +91,8 @@ class Script {
   start() {
     const addsConstant = this.random() < 0.4;
     if (!addsConstant) return this.run(8, !this.isTick);
-    const constant = this.constant();
-    this.room.state[this.pick(KEYS)] = constant;
+    const constant = this.pick(this.constants);
+    this.room.state[this.pick(KEYS)] = this.constant(constant);
     try {
       return this.run(3, false);
     } finally {
@@ -114,16 +113,6 @@ class Script {
 
 const partsOf = (value) => isObject(value) ? [value, ...Object.values(value).flatMap(partsOf)] : [];
 
-/** Copies a model's state as a room does: each place gets its own copy of a constant, and other objects keep their places. */
-function stored(value, constants, copies = new Map()) {
-  if (!isObject(value)) return value;
-  if (copies.has(value)) return copies.get(value);
-  const entries = Object.entries(value).map(([key, part]) => [key, stored(part, constants, copies)]);
-  const result = Array.isArray(value) ? entries.map(([, part]) => part) : Object.fromEntries(entries);
-  if (!constants.includes(value)) copies.set(value, result);
-  return result;
-}
-
 class Game extends Room {
   state = { a: CONSTANTS[2], b: [] };
 }
@@ -134,26 +123,30 @@ async function play(seed, ends) {
   let room = loadAlone(Game), expected = copy(new Game().state);
 
   for (let i = 0; i < FUNCTIONS && JSON.stringify(expected).length < MAX_STATE; i++) {
-    if (random() < 0.1) room = loadAlone(Game, { saved: room.save() });
+    if (random() < 0.1) room = room.reload();
     const name = `seed ${seed}, function ${i}`, isTick = random() < 0.4;
     const model = { state: structuredClone(expected) }, constants = newConstants(), parts = partsOf(constants);
     const result = await Promise.resolve().then(() => new Script(name, model, constants, true, isTick).start()).catch((error) => error);
     const act = (object) => new Script(name, object, CONSTANTS, false, isTick).start();
     const outcome = await (isTick ? room.tick(act) : room.run(act)).catch((error) => ({ error }));
 
-    const message = outcome.error?.cause.message ?? "", changesConstant = JSON.stringify(constants) !== JSON.stringify(newConstants());
+    const message = outcome.error?.cause.message ?? "", replacesPart = partsOf(constants).some((part, index) => part !== parts[index]);
+    const changesConstant = replacesPart || JSON.stringify(constants) !== JSON.stringify(newConstants());
     if (/are the same object/.test(message)) {
       assert.ok(hasAlias(expected), name);
       ends.push("alias");
     } else if (changesConstant && Array.isArray(result)) {
       assert.match(message, /a constant that was changed/, name);
       ends.push("constant");
+    } else if (/went to the built-in/.test(message) && result.code === "missing") {
+      ends.push("missing"); // `__proto__` is not hidden on what the function has attached to an added object
     } else {
       assert.deepEqual(outcome.value ?? outcome.refused ?? "failed", Array.isArray(result) ? result : result.code ?? "failed", outcome.error ?? name);
       if (Array.isArray(result)) expected = stored(model.state, parts);
       ends.push(Array.isArray(result) ? "returned" : result.message);
     }
     assert.equal(JSON.stringify(room.state), JSON.stringify(expected), name);
+    assert.deepEqual(identitiesOf(room.state), identitiesOf(expected), name);
   }
 }
 
