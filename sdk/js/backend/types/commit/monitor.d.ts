@@ -12,6 +12,11 @@ export type CheckCall = {
     progressAt: number;
     silentMs: number;
 };
+export type Hold = {
+    ended: Promise<void>;
+    end(): void;
+    fail(error: Error): void;
+};
 /**
  * Wraps the bucket of a backend's rooms. Only the monitor's own checks can mark the store as failed, because a room's call may fail for
  * a reason that is specific to that room. A room's successful call does count as evidence that the store works.
