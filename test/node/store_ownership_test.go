@@ -265,7 +265,7 @@ func TestRightStoreIsNeverOutdated(t *testing.T) {
 		stopSlow := a.start("slow", slowMarkDir{store.Dir(a.dir), func() {
 			if listings.Add(1) == 1 {
 				close(read)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // the others start meanwhile
 			}
 		}})
 		for _, stop := range <-others {
