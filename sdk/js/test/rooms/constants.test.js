@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { buildSync } from "esbuild";
 import { inSDK } from "../../generate.js";
-import { Room, copy, refuse } from "../../rooms/server/rooms.js";
+import { Room, copy, handlersOf, refuse } from "../../rooms/server/rooms.js";
 import { tempDir } from "../stores.js";
 import { loadAlone } from "../typed.js";
 
@@ -83,6 +83,50 @@ test("an object that is created after startup fails in the second room, if the f
     await assert.rejects(second[engine](({ state }) => void (state.bag = bag)), /state\.bag is or contains an object that another room has added too/);
     assert.deepEqual([second.state.bag, bag], [undefined, ["secret"]]);
   }
+});
+
+test("the first room to add an object that is created after startup never gets what a second room wrote to it", async () => {
+  for (const engine of ENGINES) {
+    for (const end of [() => {}, () => refuse("no")]) {
+      const [first, second] = [loadAlone(Game), loadAlone(Game)], level = { chat: [] };
+      const enter = ({ state }) => void (state.level = level);
+      await first[engine](enter);
+      await Promise.allSettled([second[engine]((room) => (enter(room), room.state.level.chat.push("secret"), end()))]);
+
+      // A tick cannot tell its own write from the program's, so the write stays.
+      if (engine === "tick") await assert.rejects(first.tick(enter), /another room has added too/);
+      else for (const room of [first, loadAlone(Game)]) await room.run(enter);
+      assert.deepEqual([first.state.level, second.state.level], [{ chat: [] }, undefined]);
+    }
+  }
+});
+
+test("a constructor that changes a constant in the initial state fails, at startup if it can", () => {
+  const party = { invites: [], members: {} }, changed = /constructing Party changes a constant.*copy\(value\)/;
+  const classWith = (setUp) => class Party extends Room {
+    state = { ...party };
+    constructor() {
+      super();
+      setUp(this);
+    }
+  };
+  assert.throws(() => handlersOf({ party: classWith(({ state }) => state.invites.push(Math.random())) }), changed);
+
+  const { kinds } = handlersOf({ party: classWith(({ state, id }) => id && (state.members[id] = true)) });
+  assert.throws(() => kinds.party.load({ name: "party:secret", track: (_, action) => action() }), changed);
+  assert.deepEqual(party.members, {});
+});
+
+test("an initial state may contain an object that the program changes", () => {
+  const settings = { price: 1 };
+  class Shop extends Room {
+    state = { settings };
+  }
+  const { kinds } = handlersOf({ shop: Shop });
+  settings.price = 2;
+  const room = { name: "shop:a", signal: new AbortController().signal, alarm: null, track: (_, action) => action(), storeWhen() {}, skipCommitWhen() {} };
+  kinds.shop.load(room);
+  assert.deepEqual(JSON.parse(kinds.shop.save(room)).state, { settings: { price: 2 } });
 });
 
 test("other rooms do not see what a function wrote to a constant before it awaited", async () => {

@@ -6,6 +6,7 @@ import { RealtimeSettings } from "../realtime/settings.js";
 import { Input, RealtimeRoom } from "../realtime-room.js";
 import { Room, RoomEvent, construct } from "../room.js";
 import { Seats } from "../seats.js";
+import { commonParts, guardConstructor } from "../state/constants.js";
 import { dataFieldsOf, lockFields } from "./fields.js";
 import { adopt, runOf } from "./run.js";
 import { Task, definitionOf } from "../task.js";
@@ -26,6 +27,8 @@ export class Kind {
   #Class;
   #all;
   #sample;
+  /** The objects that all initial states share. */
+  #constants;
 
   /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
   constructor(name, Class, all) {
@@ -38,8 +41,13 @@ export class Kind {
     const sample = construct(Class, "");
     checkMembers(Class.name, sample);
     this.#sample = sample;
-    const hasObjects = dataFieldsOf(sample).some(([, value]) => typeof value === "object");
-    if (hasObjects) lockFields(construct(Class, ""), sample); // fails at startup, rather than in the first room
+
+    // These checks fail at startup, rather than in the first room.
+    const second = construct(Class, "");
+    lockFields(second, sample);
+    this.#constants = commonParts(sample.state ?? {}, second.state ?? {});
+    if (this.#constants.length) this.#construct("");
+
     /** The initial state of the room with an empty ID, as of the backend's start. @type {unknown} */
     this.sampleState = sample.state ?? {};
     this.version = checkCount(`${Class.name}.version`, sample.version ?? 1);
@@ -73,14 +81,19 @@ export class Kind {
 
   /** Constructs the class, and returns only its state. @param {string} id @returns {unknown} */
   initialState(id) {
-    return construct(this.#Class, id).state ?? {};
+    return this.#construct(id).state ?? {};
   }
 
   /** @param {string} id @param {RoomContext} context */
   instantiate(id, context) {
-    const object = construct(this.#Class, id);
+    const object = this.#construct(id);
     lockFields(object, this.#sample);
     return new Instance(object, context);
+  }
+
+  /** @param {string} id */
+  #construct(id) {
+    return guardConstructor(this.#Class.name, this.#constants, () => construct(this.#Class, id));
   }
 }
 

@@ -3,6 +3,7 @@
 
 import { types } from "node:util";
 import { isContainer } from "../../shared/json.js";
+import { withParts } from "./aliases.js";
 import { liveObjects } from "./live-objects.js";
 import { forEachObject, isShallowEqual, reset, shallowCopy } from "./shallow.js";
 import { Tag } from "./tag.js";
@@ -11,6 +12,8 @@ import { Tag } from "./tag.js";
 /** Only errors need a path, so it is computed on demand. @typedef {() => string} Path */
 
 const REMEDY = "use copy(value) before you change it or add it to the state";
+/** Replaces the room of an object once a second room has added it, because the first can then receive the second's data. */
+const SEVERAL_ROOMS = Symbol("several rooms");
 
 /** One level of each constant, as it was at startup. @type {WeakMap<object, object>} */
 const contents = new WeakMap();
@@ -47,6 +50,28 @@ function isMutableData(object) {
   return Object.values(Object.getOwnPropertyDescriptors(object)).every(({ get, value }) => !get && typeof value !== "function");
 }
 
+/** Returns the objects that two initial states of a class have in common. @param {object} state @param {object} other */
+export function commonParts(state, other) {
+  const others = withParts(undefined, other);
+  return [...withParts(undefined, state)].filter((part) => others.has(part) && isContainer(part));
+}
+
+/**
+ * Runs a room's constructor. If that changes an object that the class's initial states share, it undoes the change and throws.
+ * @template T @param {string} className @param {object[]} shared @param {() => T} construct
+ */
+export function guardConstructor(className, shared, construct) {
+  const before = shared.map(shallowCopy);
+  let object, changed;
+  try {
+    object = construct();
+  } finally {
+    changed = shared.filter((part, i) => reset(part, before[i]));
+  }
+  if (!changed.length) return object;
+  throw new TypeError(`constructing ${className} changes a constant in its initial state. It could carry one room's data into another; ${REMEDY}`);
+}
+
 /** One level of an object, as it was when it was first seen. */
 export class Origin {
   /** How often the constant has been reset. */
@@ -60,7 +85,7 @@ export class Origin {
   constructor(object, room) {
     const recorded = contents.get(object);
     this.object = object;
-    /** The first room to add it. A constant has none. */
+    /** The room that has added it, or SEVERAL_ROOMS. A constant has none. */
     this.room = recorded ? undefined : room;
     this.content = recorded ?? shallowCopy(object);
     Tag.attach(this);
@@ -71,7 +96,7 @@ export class Origin {
 export class ConstantGuard {
   #room;
   #warn;
-  /** @type {Map<Origin, { path: Path, resets: number }> | undefined} */
+  /** @type {Map<Origin, { path: Path, resets: number, mayReset: boolean }> | undefined} */
   #shared;
   #hasThrown = false;
   #hasEnded = false;
@@ -87,18 +112,21 @@ export class ConstantGuard {
   note(object, path) {
     const origin = Tag.of(object) ?? new Origin(object, this.#room);
     if (origin.room === this.#room || this.#shared?.has(origin)) return origin;
+    if (origin.room) origin.room = SEVERAL_ROOMS;
+    // An earlier change to an object that is no constant may be the program's own.
+    const mayReset = !origin.room || isShallowEqual(object, origin.content);
     this.#shared ??= new Map();
-    this.#shared.set(origin, { path, resets: origin.resets });
+    this.#shared.set(origin, { path, resets: origin.resets, mayReset });
     if (this.#hasEnded) this.#undoSoon();
     return origin;
   }
 
-  /** Takes note of the constants anywhere in a value that no engine will seal. @param {object} root */
+  /** Takes note of the shared objects anywhere in a value that no engine will seal. @param {object} root */
   search(root) {
     const objects = new Set([root]);
     for (const object of objects) {
       if (types.isProxy(object) || !isContainer(object)) continue;
-      if (isConstant(object)) this.note(object, () => "the state");
+      if (isConstant(object) || Tag.of(object)) this.note(object, () => "the state");
       forEachObject(object, (part) => objects.add(part));
     }
   }
@@ -124,10 +152,10 @@ export class ConstantGuard {
     if (!hasSucceeded) this.undo();
   }
 
-  /** Resets the constants that have changed. */
+  /** Resets the constants that have changed, and undoes the function's writes to other shared objects. */
   undo() {
-    for (const [origin, { path }] of this.#shared ?? []) {
-      if (origin.room) continue;
+    for (const [origin, { path, mayReset }] of this.#shared ?? []) {
+      if (!mayReset) continue;
       forEachObject(origin.content, (part) => isConstant(part) && this.note(part, path)); // the function may have removed it, and changed it
       if (!reset(origin.object, origin.content)) continue;
       origin.resets++;

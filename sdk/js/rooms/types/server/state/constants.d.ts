@@ -8,10 +8,17 @@ export declare function recordConstants(): boolean;
 export declare function recordConstantsOnce(log: {
     warn: (line: string) => void;
 }): void;
+/** Returns the objects that two initial states of a class have in common. @param {object} state @param {object} other */
+export declare function commonParts(state: object, other: object): object[];
+/**
+ * Runs a room's constructor. If that changes an object that the class's initial states share, it undoes the change and throws.
+ * @template T @param {string} className @param {object[]} shared @param {() => T} construct
+ */
+export declare function guardConstructor<T>(className: string, shared: object[], construct: () => T): T;
 /** One level of an object, as it was when it was first seen. */
 export declare class Origin {
     object: object;
-    /** The first room to add it. A constant has none. */
+    /** The room that has added it, or SEVERAL_ROOMS. A constant has none. */
     room: symbol | undefined;
     content: any;
     /** How often the constant has been reset. */
@@ -30,7 +37,7 @@ export declare class ConstantGuard {
     constructor(room: symbol, warn: (text: string) => void);
     /** Takes note of one level of an added object. @param {object} object @param {Path} path */
     note(object: object, path: Path): Origin;
-    /** Takes note of the constants anywhere in a value that no engine will seal. @param {object} root */
+    /** Takes note of the shared objects anywhere in a value that no engine will seal. @param {object} root */
     search(root: object): void;
     /** Reports whether an object must not change, so that each place in a state can get a copy of its own. @param {Origin} origin */
     isReadOnly({ object, room }: Origin): boolean;
@@ -38,6 +45,6 @@ export declare class ConstantGuard {
     check(): void;
     /** @param {boolean} hasSucceeded */
     end(hasSucceeded: boolean): void;
-    /** Resets the constants that have changed. */
+    /** Resets the constants that have changed, and undoes the function's writes to other shared objects. */
     undo(): void;
 }
