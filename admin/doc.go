@@ -7,8 +7,8 @@
 // the console's files and its login are public. An app's secret opens only [Config.AppRoutes] and the live stream, for that app.
 // A share link can only read those routes.
 //
-// Without a token, the server listens only on loopback and requires a loopback Host header. Cross-origin writes from browsers
-// are always rejected.
+// Without a configured token, the server listens only on loopback and requires a loopback Host header. With [Config.TokenDir], it then
+// writes a token of its own, which /metrics does not need. Cross-origin writes from browsers are always rejected.
 //
 // [Server.Run] owns the goroutines of the listeners and connections. The client starts no goroutines.
 package admin

@@ -242,7 +242,7 @@ type appData struct {
 	store               wire.StoreID
 	storeGeneration     uint32
 	memos               map[wire.RoomID]memo
-	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo
+	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo; only snapshots read it
 	scans               map[wire.StoreID]Scan
 
 	homes map[wire.RoomID]homeRecord

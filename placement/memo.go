@@ -15,7 +15,8 @@ const (
 	memoEvictBatch = MaxMemos / 4
 )
 
-// memo holds the version and the store of a room's last backend after the room's row is removed, for the choice of the next backend.
+// memo holds the version and the store of a room's last backend after the room's row is removed. The version limits the choice of the next
+// backend, and the store only shows that the room has saved state.
 type memo struct {
 	version       string
 	required      bool // a client has required the version

@@ -35,7 +35,7 @@ type PostReason string
 const (
 	// PostRefused means that the target's Handlers.Post has returned a *CloseError, or that its Handlers.Load has refused the room with one.
 	PostRefused PostReason = "refused"
-	// PostFailed means that the target's Handlers.Post has failed for the post, or has crashed backends.
+	// PostFailed means that the target's Handlers.Post kept failing until the retries ran out, or has crashed backends.
 	PostFailed PostReason = "failed"
 	// PostUnreachable means that the target has not confirmed the post within 24 hours, or can no longer tell. It may have handled it.
 	PostUnreachable PostReason = "unreachable"
