@@ -83,6 +83,14 @@ test("an initial state with random fields is not taken for a changed one", () =>
   }
 });
 
+test("a room that started with a rare variant of its initial state loads", (t) => {
+  t.mock.method(performance, "now", () => 0);
+  let count = 0;
+  const rare = { prize: { sword: 1 } };
+  const Class = classOf(() => ++count % 500 === 0 ? structuredClone(rare) : { prize: { gold: 5 } });
+  assert.deepEqual(reload(Class, savedBy(rare, rare)).state, rare);
+});
+
 test("a room without a shape opens whole, gains top-level fields, and warns of a missing nested one", () => {
   const initial = { winner: false, items: { sword: 1 }, gift: 1 }, state = { winner: "ann", items: { bow: 1 } }, warnings = [];
   const record = reload(classOf({ ...initial, gems: 0 }), savedWithoutShape(initial, state), warnings);

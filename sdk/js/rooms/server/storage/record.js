@@ -128,7 +128,7 @@ export class RoomRecord {
   #adapt(state, { shape, fields }, first, kind, id) {
     const change = new ShapeChange(state, shape ?? shapeOfFields(fields), this.#shape, first);
     if (change.conflict && !this.isMigrated || change.added.length && !steadyKinds.has(kind)) {
-      const isSteady = change.confirm(state, () => kind.initialState(id));
+      const isSteady = change.confirm(state, () => kind.initialState(id), this.isMigrated);
       if (isSteady) steadyKinds.add(kind);
     }
     if (change.conflict && !this.isMigrated) {

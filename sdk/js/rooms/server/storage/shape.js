@@ -17,6 +17,9 @@ const MAX_FIELDS = 100;
 const IDENTIFIER = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
 /** How often a class is constructed to tell a changed initial state from a random one. */
 const SAMPLES = 20;
+/** A conflict keeps the room from loading, so it gets further samples, which also reveal a rare variant. */
+const CONFLICT_SAMPLES = 2000;
+const CONFLICT_SAMPLING_MS = 50;
 
 /** Reports whether a key is data, such as an index, a coordinate, a date or a UUID. @param {string} key */
 const isMapKey = (key) => /\d/.test(key) && !IDENTIFIER.test(key);
@@ -73,10 +76,16 @@ export class ShapeChange {
    * Discards the differences that another initial state of the same class lacks, because those are random. It reports whether all
    * initial states had the same shape.
    * @param {unknown} state @param {() => unknown} construct returns a new initial state
+   * @param {boolean} isMigrated a migrated state loads despite a conflict
    */
-  confirm(state, construct) {
+  confirm(state, construct, isMigrated) {
+    const deadline = performance.now() + CONFLICT_SAMPLING_MS;
+    const blocksLoad = () => !isMigrated && this.conflict !== undefined;
     let isSteady = true;
-    for (let i = 0; i < SAMPLES; i++) {
+    for (let i = 0; i < CONFLICT_SAMPLES; i++) {
+      const needsMore = blocksLoad() && performance.now() < deadline;
+      if (i >= SAMPLES && !needsMore) break;
+
       const first = construct(), shape = shapeOf(first);
       if (isDeepStrictEqual(shape, this.#after)) continue;
       isSteady = false;
