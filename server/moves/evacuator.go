@@ -62,7 +62,9 @@ func (e *evacuator) evacuate(ctx context.Context, t *owner.Tunnel) {
 	}
 
 	log := e.log.With("app", from.App.String(), "backend", uint64(from.ID), "name", from.BackendName)
-	newEvacuation(failedBackend{localNode: e.localNode, app: from.App, id: from.ID, hasStore: t.HasStore()}, firstWindow, log).run(ctx)
+	app, _ := e.cluster.Table().App(from.App)
+	hasStore := t.HasStore() && from.Store == cmp.Or(app.Store, from.Store) // after adopt-store, the rooms load from the new store
+	newEvacuation(failedBackend{localNode: e.localNode, app: from.App, id: from.ID, hasStore: hasStore}, firstWindow, log).run(ctx)
 }
 
 // failedBackend lists and moves the rooms of one failed backend of this node, as an evacuation's source. Its fields are constant.
@@ -70,7 +72,7 @@ type failedBackend struct {
 	localNode
 	app      wire.AppID     // of the backend
 	id       wire.BackendID // never 0
-	hasStore bool           // as its tunnel said when the evacuation began; without one, a move discards the room's state
+	hasStore bool           // it had its app's store when the evacuation began; otherwise a move discards the room's state
 }
 
 // load returns the backend's reported load. It returns 0 once the backend has left this node, which ends the evacuation.

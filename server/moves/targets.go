@@ -37,7 +37,7 @@ func (t targets) choose(from placement.Backend, id wire.RoomID, row placement.Ro
 	case found:
 		return to, nil
 	case len(others) > 0 && !slices.ContainsFunc(others, func(c placement.Candidate) bool { return !c.LacksStore }):
-		return to, errors.New("no other backend has the app's store; give all backends the same store, or run 'trunkline apps adopt-store'")
+		return to, errors.New("every other backend has another store or no store; give all backends the same store, or run 'trunkline apps adopt-store'")
 	case in.Version != "":
 		return to, fmt.Errorf("no other backend with the required version %q can take rooms; start such a backend", in.Version)
 	default:

@@ -28,6 +28,7 @@ func startTicking(t *testing.T, a harness.App, n *harness.Node, cfg sdk.BackendC
 	var attached eventlog.Log[string]
 	cfg.Addrs, cfg.Plain, cfg.Secret, cfg.OnAttached = []string{n.Tunnel}, true, sdk.Secret(a.Secret), attached.Add
 	b := new(tickingBackend)
+	cfg.NoStore = cfg.Store == nil
 	backend, err := sdk.NewBackend(cfg, sdk.Handlers{
 		Load: func(r *sdk.Room) error {
 			b.loads.Add(1)
