@@ -106,7 +106,7 @@ type RestoreConfig struct {
 
 // RestoreSnapshot replaces a stopped node's table with a saved snapshot and, like Recover, makes the node the only voter of a new
 // generation. It works even if the old table is damaged or missing. If the snapshot is invalid, the old table is kept. The apps' secrets,
-// the bans and the revoked nodes stay as they are in the old table, if that is readable and newer.
+// logins and routes, the bans and the revoked nodes stay as they are in the old table, if that is readable and newer.
 func RestoreSnapshot(cfg RestoreConfig, src io.Reader) (RestoreReport, error) {
 	report, err := restoreSnapshot(cfg, src)
 	if err != nil {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/hex"
 	"errors"
@@ -27,7 +28,7 @@ type AppSecrets struct {
 
 // RevocationsReport says what a restore knows about the revocations since its snapshot.
 type RevocationsReport struct {
-	// KeptFrom is the data directory whose secrets, bans and revoked nodes the restore keeps, or "" if none has a newer table.
+	// KeptFrom is the data directory whose access rules and revocations the restore keeps, or "" if none has a newer table.
 	KeptFrom string       `json:"revocationsFrom,omitempty"`
 	Secrets  []AppSecrets `json:"appSecrets,omitempty"`
 }
@@ -120,15 +121,48 @@ func listSecrets(saved, current *placement.Table) (list []AppSecrets) {
 
 // keepRevocations returns the commands that apply the revocations in current to saved, whose leases must have ended by then.
 func keepRevocations(saved, current *placement.Table) []placement.Command {
-	return slices.Concat(keepSecrets(saved, current), keepBans(saved, current), keepRevokedNodes(saved, current), keepRevokedShares(saved, current))
+	edits := slices.Concat(
+		keepCredentials(saved, current), keepRoutes(saved, current), keepBans(saved, current),
+		keepRevokedNodes(saved, current), keepRevokedShares(saved, current),
+	)
+
+	level := saved.Level()
+	for _, edit := range edits {
+		level = max(level, placement.LevelOf(edit))
+	}
+	if level == saved.Level() {
+		return edits
+	}
+	return append([]placement.Command{&placement.RaiseLevel{Level: level}}, edits...)
 }
 
-// keepSecrets keeps the added secrets too, because they replace the removed ones.
-func keepSecrets(saved, current *placement.Table) (edits []placement.Command) {
+// keepCredentials keeps each app's secrets, and the login methods that an operator has set. That includes the added ones, because they
+// replace the removed ones.
+func keepCredentials(saved, current *placement.Table) (edits []placement.Command) {
 	for _, app := range saved.Apps() {
-		if newer, _ := current.App(app.ID); newer.Listed && !slices.Equal(app.Secrets, newer.Secrets) {
-			set := placement.SetApp{App: app.ID, Expect: app.Version, Secrets: newer.Secrets, Settings: app.Settings}
-			edits = append(edits, set.Command())
+		newer, _ := current.App(app.ID)
+		isSame := slices.Equal(app.Secrets, newer.Secrets) && bytes.Equal(app.Settings.PinnedLogin, newer.Settings.PinnedLogin)
+		if !newer.Listed || app.Listed && isSame {
+			continue
+		}
+		set := placement.SetApp{App: app.ID, Expect: app.Version, Secrets: newer.Secrets, Settings: app.Settings}
+		set.Settings.PinnedLogin = newer.Settings.PinnedLogin
+		edits = append(edits, set.Command())
+	}
+	return edits
+}
+
+// keepRoutes keeps the current routes, because adding, changing or deleting one can each close a way into an app's rooms. An app that was
+// deleted returns with its own routes, unless another app has taken their hosts.
+func keepRoutes(saved, current *placement.Table) (edits []placement.Command) {
+	for _, route := range saved.Routes().All {
+		if _, isTaken := current.Routes().Rival(route.App, route.Host); isTaken || current.IsListed(route.App) {
+			edits = append(edits, &placement.DeleteRoute{App: route.App, Host: route.Host})
+		}
+	}
+	for _, route := range current.Routes().All {
+		if _, hasApp := saved.App(route.App); hasApp {
+			edits = append(edits, &placement.PutRoute{Route: route})
 		}
 	}
 	return edits
@@ -143,18 +177,12 @@ func keepBans(saved, current *placement.Table) (edits []placement.Command) {
 		}
 	}
 
-	level := saved.Level()
 	for _, ban := range current.Bans(func(placement.Ban) bool { return true }) {
 		_, hasApp := saved.App(ban.App)
 		if older, _ := saved.ActiveBan(ban.App, ban.User, now); !hasApp || older.Expires >= ban.Expires {
 			continue
 		}
-		put := &placement.PutBan{Ban: ban}
-		if level < put.NeedsLevel() {
-			level = put.NeedsLevel()
-			edits = append(edits, &placement.RaiseLevel{Level: level})
-		}
-		edits = append(edits, put)
+		edits = append(edits, &placement.PutBan{Ban: ban})
 	}
 	return edits
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"crypto/rand"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -163,6 +164,42 @@ func TestRestoreKeepsARemovedNodesTokensInvalid(t *testing.T) {
 		table := n.Start().WaitJoined().Table()
 		if _, ok := table.Key(stolenKey); ok || len(table.Keys()) != 1 {
 			t.Errorf("the token keys are %v, want only that of %s", table.Keys(), n.Name)
+		}
+	})
+}
+
+func TestRestoreKeepsLoginsAndRoutes(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		n := clustertest.Form(t, 1).Leader()
+		node, ctx := n.Get(), t.Context()
+		deletedApp := wire.AppID(newSecret.Hash)
+		testenv.Check(t, node.PutApp(ctx, deletedApp, newSecret, placement.AppSettings{}))
+		backUpApp(t, n)
+		for host, owner := range map[string]wire.AppID{"changed.test": app, "deleted.test": app, "taken.test": deletedApp, "back.test": deletedApp} {
+			testenv.Check(t, node.PutRoute(ctx, placement.Route{Host: host, App: owner, ServerLogin: true}))
+		}
+		snapshot, _ := backUp(t, n)
+
+		const guestsOff = `{"anonymous":false}`
+		testenv.Check(t, node.SetApp(ctx, app, func(s *placement.AppSettings) { s.PinnedLogin = []byte(guestsOff) }))
+		testenv.Check(t, node.DeleteApp(ctx, deletedApp))
+		testenv.Check(t, node.DeleteRoute(ctx, app, "deleted.test"))
+		for _, host := range []string{"changed.test", "*.taken.test"} {
+			testenv.Check(t, node.PutRoute(ctx, placement.Route{Host: host, App: app}))
+		}
+		n.Crash()
+		restore(t, cluster.RestoreConfig{DataDir: n.Dir}, snapshot)
+
+		table := n.Start().WaitJoined().Table()
+		if got := string(table.Login(app)); got != guestsOff {
+			t.Errorf("the logins are %q, want %s", got, guestsOff)
+		}
+		serverLogins := map[string]bool{}
+		for _, route := range table.Routes().All {
+			serverLogins[route.Host] = route.ServerLogin
+		}
+		if want := map[string]bool{"changed.test": false, "*.taken.test": false, "back.test": true}; !maps.Equal(serverLogins, want) {
+			t.Errorf("the routes are %v, want %v", serverLogins, want)
 		}
 	})
 }

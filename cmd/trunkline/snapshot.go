@@ -186,8 +186,9 @@ func describeRevivals(r cluster.RevocationsReport) string {
 	unknown := slices.DeleteFunc(slices.Clone(r.Secrets), func(app cluster.AppSecrets) bool { return app.IsCurrent })
 	switch {
 	case r.KeptFrom == "":
-		return "No newer table is at hand, so this undoes every ban, revoked node or share link, and removed secret since the snapshot. " +
-			"To keep them, pass a stopped node's directory as --previous-data-dir, or repeat them afterward. " + describeSecrets(unknown)
+		return "No newer table is at hand, so this undoes every ban, revoked node or share link, removed secret, and change of logins or " +
+			"routes since the snapshot. To keep them, pass a stopped node's directory as --previous-data-dir, or repeat them afterward. " +
+			describeSecrets(unknown)
 	case len(unknown) > 0:
 		return "Apps that were deleted since the snapshot return with their old secrets. " + describeSecrets(unknown)
 	}
@@ -262,7 +263,7 @@ func writeRestoreRows(t io.Writer, dir string, done cluster.RestoreReport) {
 		writeRow(t, "revoked", strings.Join(done.Revoked, " "))
 	}
 	if done.KeptFrom != "" {
-		writeRow(t, "kept", "the secrets, bans and revoked nodes in "+done.KeptFrom)
+		writeRow(t, "kept", "the secrets, logins, routes, bans and revoked nodes in "+done.KeptFrom)
 	}
 	writeRow(t, "Invites are cancelled. User names and usage are not in a snapshot: they stay in logins.db and usage.db.")
 	writeRow(t, restartHint)
