@@ -25,6 +25,9 @@ type Caller struct {
 	fingerprint string // of the app secret that grants the access, or the ID of the share link
 }
 
+// UsesSecret reports whether the caller's access comes from the app secret with this SHA-256 hash.
+func (c Caller) UsesSecret(hash [32]byte) bool { return c.fingerprint == wire.AppID(hash).String() }
+
 type callerKey struct{}
 
 // CallerOf returns the sender of a request that the server has passed to an [Endpoint]. For a request that the server has not

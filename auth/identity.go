@@ -20,6 +20,8 @@ type Identity struct {
 	Room string
 	// Operator is set for a token from the admin API, which works whichever login methods the app allows.
 	Operator bool
+	// SecretKey, if set, is the public key of the app secret that has asked for the token, which is valid only while the app has that secret.
+	SecretKey [32]byte
 }
 
 // Verified holds the claims of a verified token: its app, user and expiry, and optionally a room, data for the backend and a server flag.
@@ -37,7 +39,7 @@ type Verified struct {
 	Server bool
 	// Operator reports whether the admin API has issued the token.
 	Operator bool
-	// SecretKey is the public key of the app secret that signed the token, or zero if a node signed it.
+	// SecretKey is the public key of the app secret that signed the token or asked a node for it, and otherwise zero.
 	SecretKey [32]byte
 	// Expires is the time in the token's exp claim. Verify accepts the token until Expires plus [Leeway].
 	Expires time.Time

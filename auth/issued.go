@@ -42,9 +42,20 @@ func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) 
 // trustsSigningKey reports whether the key that signed a cached token is still trusted. If the token has a key ID, the key must be the
 // node key with that ID. If it has none, the key must be among its app's keys.
 func (t *Tokens) trustsSigningKey(e *cachedToken) bool {
-	if e.kid != "" {
-		key, ok := t.cfg.Public(e.kid)
-		return ok && bytes.Equal(key, e.key[:])
+	if t.isSecretRemoved(&e.verified) {
+		return false
 	}
-	return slices.ContainsFunc(t.cfg.AppKeys(e.verified.App), func(key ed25519.PublicKey) bool { return bytes.Equal(key, e.key[:]) })
+	if e.kid == "" {
+		return true
+	}
+	key, ok := t.cfg.Public(e.kid)
+	return ok && bytes.Equal(key, e.key[:])
+}
+
+// isSecretRemoved reports whether a token comes from an app secret that the app no longer has.
+func (t *Tokens) isSecretRemoved(v *Verified) bool {
+	if v.SecretKey == [32]byte{} {
+		return false
+	}
+	return !slices.ContainsFunc(t.cfg.AppKeys(v.App), func(key ed25519.PublicKey) bool { return bytes.Equal(key, v.SecretKey[:]) })
 }

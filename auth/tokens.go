@@ -182,7 +182,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Time) {
 	e := cachedToken{
 		verified: Verified{
-			App: app, ID: id.ID, Type: id.Type, Name: id.Name, Room: id.Room, Operator: id.Operator,
+			App: app, ID: id.ID, Type: id.Type, Name: id.Name, Room: id.Room, Operator: id.Operator, SecretKey: id.SecretKey,
 			Expires: time.Unix(now.Add(t.cfg.TTL).Unix(), 0),
 		},
 		kid: t.cfg.KeyID,
@@ -215,6 +215,9 @@ func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) 
 	if id.Operator {
 		p = append(p, `"operator":true,`...)
 	}
+	if id.SecretKey != [32]byte{} {
+		p = append(appendPair(p, "secretKey", hex.EncodeToString(id.SecretKey[:])), ',')
+	}
 	if id.Renewable && id.Room == "" { // a renewed token would open all rooms
 		p = append(p, `"renewable":true,`...)
 	}
@@ -234,8 +237,8 @@ type claims struct {
 	Name string          `json:"name"`
 	Room string          `json:"room"`
 	Data json.RawMessage `json:"data"`
-	// These claims mark an app server's token, an operator's token and a guest's renewable token. They are raw JSON, because an app may
-	// use these names for claims of its own, with any type.
+	// These claims are raw JSON, because an app may use their names for claims of its own, with any type.
+	SecretKey json.RawMessage `json:"secretKey"`
 	Operator  json.RawMessage `json:"operator"`
 	Server    json.RawMessage `json:"server"`
 	Renewable json.RawMessage `json:"renewable"`
@@ -252,6 +255,13 @@ func (c *claims) validate() (v Verified, ok bool) {
 
 	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Room: c.Room, Expires: c.ExpiresAt.Time}
 	v.Operator = c.kid != "" && string(c.Operator) == "true"
+	if v.Operator && c.SecretKey != nil {
+		key, err := hex.DecodeString(strings.Trim(string(c.SecretKey), `"`))
+		if err != nil || len(key) != len(v.SecretKey) {
+			return v, false
+		}
+		copy(v.SecretKey[:], key)
+	}
 
 	// Without a key ID, the app's own server has issued the token. Its user ID is then the sub claim, and it has no login type. Only such
 	// a token's "server" and "data" claims are used.
@@ -299,6 +309,9 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	v, ok := c.validate()
 	if !ok {
 		return Verified{}, t.refuse(RefusedClaims)
+	}
+	if t.isSecretRemoved(&v) {
+		return Verified{}, t.refuse(RefusedKey)
 	}
 	if c.ExpiresAt.Sub(t.cfg.Clock()) > t.cfg.MaxTTL+Leeway {
 		return Verified{}, t.refuse(RefusedTime)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/formats"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -79,5 +80,34 @@ func TestAppsOfEveryReleaseKeepTheirGuests(t *testing.T) {
 				t.Error("an app that was created after the upgrade allows guests")
 			}
 		})
+	}
+}
+
+func TestRemovedSecretRevokesTheTokensThatItAskedFor(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--backend-wait", "10ms")
+	var created admin.CreatedApp
+	testenv.Check(t, json.Unmarshal([]byte(a.mustRun(t, "", "apps", "create", "game", "--json")), &created))
+	bySecret := a.mustRun(t, "", "token", "--app", created.ID, "--admin-token-file", writeFile(t, "secret", created.Secret, 0o600))
+	byOperator := a.mustRun(t, "", "token", "--app", created.ID)
+	isAdmitted := func(token string) bool {
+		resp, err := httpClient.Get("http://" + a.ports.Client[0] + "/room/lobby/?token=" + strings.TrimSpace(token))
+		testenv.Check(t, err)
+		_ = resp.Body.Close()
+		return resp.StatusCode == http.StatusServiceUnavailable // the app has no backend
+	}
+	if !isAdmitted(bySecret) {
+		t.Fatal("the secret's token is rejected before the removal")
+	}
+
+	a.mustRun(t, "", "apps", "secret", "add", "game")
+	a.mustRun(t, "", "apps", "secret", "remove", "game", created.Secrets[0])
+	for _, source := range []string{"from the cache", "after its eviction"} {
+		if isAdmitted(bySecret) {
+			t.Errorf("the removed secret's token is admitted %s", source)
+		}
+	}
+	if !isAdmitted(byOperator) {
+		t.Error("the operator's token is rejected")
 	}
 }

@@ -32,6 +32,9 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 	}
 	id.Room = req.Room
 	id.Operator = true
+	if id.SecretKey, err = callerSecretKey(h.cluster.Table(), app, admin.CallerOf(r)); err != nil {
+		return nil, err
+	}
 
 	var token string
 	if h.dev != nil && app == h.devApp {
@@ -56,6 +59,21 @@ func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenR
 		out.Link = loginLink(h.clientURL(r), host, token)
 	}
 	return admin.Created{Result: out}, nil
+}
+
+// callerSecretKey returns the public key of the secret that the caller uses, so that its removal revokes the caller's tokens. The key is
+// zero for an operator, and for an unlisted app, which cannot remove its secret.
+func callerSecretKey(table *placement.Table, id wire.AppID, caller admin.Caller) (key [32]byte, err error) {
+	app, _ := table.App(id)
+	if caller.App == "" || !app.Listed {
+		return key, nil
+	}
+	for _, secret := range app.Secrets {
+		if caller.UsesSecret(secret.Hash) {
+			return secret.Key, nil
+		}
+	}
+	return key, admin.Refused.Errorf("issue token: the secret was removed; use a current one")
 }
 
 // checkTokenRoom validates the name or ID of the room to which a token is limited. It accepts "", which means all rooms. It refuses any
