@@ -52,15 +52,15 @@ describe("on a node", { concurrency: true }, () => {
   }
 
   test("a cleaned-up store keeps its rooms", async (t) => {
-    const game = counters(await startServing(t)), dir = tempDir(t), deleteID = () => rmSync(join(dir, "store"), { recursive: true });
+    const game = counters(await startServing(t)), dir = tempDir(t);
     const first = await game.start(directoryBucket(dir));
     assert.equal(await game.post("lobby"), "1");
-    deleteID();
+    rmSync(join(dir, "store"), { recursive: true });
     assert.equal(await game.post("new"), "1");
     assert.equal(await game.post("lobby"), "2");
     assert.equal(game.loads, 2);
     await first.close();
-    deleteID();
+    rmSync(join(dir, "store", "id"));
     await game.start(directoryBucket(dir));
     assert.equal(await game.post("lobby"), "3");
   });
