@@ -62,7 +62,7 @@ func TestStoreMovesUnderRunningBackends(t *testing.T) {
 		})
 
 		g.waitForProgress()
-		mustCopy(g.url, dir, "--move")
+		mustCopy(g.url, dir, "--move", "--force")
 		mustCopy(dir, next, "--move")
 		g.url = next
 		g.startBackend(language)
