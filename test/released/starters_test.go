@@ -125,6 +125,10 @@ func playActionTutorial(m *machine, blocks []block) {
 	m.run("npm test; tsc")
 
 	m.start("node --import tsx dev.ts").expect("The backend is process")
+	harness.Retry(m, harness.Timeout, func() error {
+		return m.command(m.host, `trunkline backends --json | grep -q '"connected": *true'`).Run()
+	})
+
 	const hasOwnSquare = `new Uint32Array($("canvas").getContext("2d").getImageData(0, 0, 500, 500).data.buffer).includes(0xff00ff00)`
 	page := m.openPage("http://localhost:5173/")
 	page.AllowHints = true // from Vite
