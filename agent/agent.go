@@ -68,7 +68,7 @@ type Agent struct {
 	servers       servers           // a *shared, or a *perRoom with Config.Process
 	hooks         *agenthooks.Hooks // nil without Config.Process
 	engineIO      string            // the URL's parameter EIO, which is empty unless the server uses Socket.IO
-	roomParams    []string          // the names of the URL's query parameters that contain the room's name
+	fixedParams   []string          // the names of the URL's query parameters that a client cannot set
 	slowHandshake time.Duration     // how long the server may take to answer, before it counts as down
 
 	// All sessions share these buffers, budgets, loggers, sets and signals of the agent's stop, which are safe for concurrent use.
@@ -107,7 +107,7 @@ func New(cfg Config) (*Agent, error) {
 	}
 
 	a.engineIO = u.Query().Get("EIO")
-	a.roomParams = roomParameters(u)
+	a.fixedParams = fixedParameters(u)
 	a.backend, err = sdk.NewBackend(a.cfg.Backend, sdk.Handlers{
 		NewRoom: a.openRoom,
 		Join:    a.join,

@@ -29,7 +29,7 @@ func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
 // mapPaths returns the translation between the client's and the server's URLs for req. server is the result of serverURL. At an app's own
 // host, paths stay as they are. Elsewhere, the path of server replaces the client's prefix, which is in X-Forwarded-Prefix.
 func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
-	m := &pathMap{server: server, roomParams: a.roomParams, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
+	m := &pathMap{server: server, fixedParams: a.fixedParams, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
 	if sdk.RequestFlags(req)&wire.RequestOwnHost != 0 {
 		m.server = &url.URL{Scheme: server.Scheme, Host: server.Host}
 	} else {

@@ -14,18 +14,22 @@ import (
 
 // pathMap translates between a client's URLs and the server's, for one request.
 type pathMap struct {
-	server     *url.URL // the agent's URL for the room, or only its origin at an app's own host
-	roomParams []string // the names of the query parameters that contain the room's name
-	scheme     string   // of the client's URL
-	host       string   // of the client's URL
-	prefix     string   // /room/{room}, or empty at an app's own host
+	server      *url.URL // the agent's URL for the room, or only its origin at an app's own host
+	fixedParams []string // the names of the query parameters that a client cannot set
+	scheme      string   // of the client's URL
+	host        string   // of the client's URL
+	prefix      string   // /room/{room}, or empty at an app's own host
 }
 
-// roomParameters returns the names of the query parameters in which the agent's URL has the room's placeholder.
-func roomParameters(u *url.URL) (names []string) {
+// fixedParameters returns the names of the query parameters in the agent's URL, which a client cannot set. Socket.IO's EIO and transport
+// are exempt, because its clients negotiate them.
+func fixedParameters(u *url.URL) (names []string) {
+	isSocketIO := u.Query().Has("EIO")
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
-		if strings.Contains(pair, roomPlaceholder) {
-			names = append(names, parameterName(pair))
+		name := parameterName(pair)
+		isNegotiated := isSocketIO && (name == "EIO" || name == "transport") && !strings.Contains(pair, roomPlaceholder)
+		if name != "" && !isNegotiated {
+			names = append(names, name)
 		}
 	}
 	return names
@@ -58,22 +62,22 @@ func (m *pathMap) toServer(target string) *url.URL {
 	return u
 }
 
-// mergeQuery returns the query of the agent's URL merged with a client's query. The client's parameters replace those of the same
-// name, but a client's parameter that names the room is dropped.
+// mergeQuery returns the query of the agent's URL merged with a client's query. It drops the client's values for fixed parameters.
+// The client's other parameters replace those of the same name.
 func (m *pathMap) mergeQuery(query string) string {
 	if query == "" || m.server.RawQuery == "" {
 		return cmp.Or(query, m.server.RawQuery)
 	}
-	theirs := slices.DeleteFunc(strings.Split(query, "&"), m.namesRoom)
+	theirs := slices.DeleteFunc(strings.Split(query, "&"), m.isFixed)
 	ours := slices.DeleteFunc(strings.Split(m.server.RawQuery, "&"), func(pair string) bool {
 		return slices.ContainsFunc(theirs, func(other string) bool { return parameterName(other) == parameterName(pair) })
 	})
 	return strings.Join(append(ours, theirs...), "&")
 }
 
-// namesRoom reports whether the server could read pair, a NAME=VALUE of a client's query, as one of the parameters with the room's name.
-func (m *pathMap) namesRoom(pair string) bool {
-	return slices.ContainsFunc(m.roomParams, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
+// isFixed reports whether the server could read pair, a NAME=VALUE of a client's query, as one of the fixed parameters.
+func (m *pathMap) isFixed(pair string) bool {
+	return slices.ContainsFunc(m.fixedParams, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
 }
 
 // rewriteLocation rewrites a Location header that points into the server, so that the redirect leads through the node. It replaces the

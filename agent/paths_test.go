@@ -12,7 +12,7 @@ func newTestPaths(t testing.TB, serverURL, prefix string) *pathMap {
 		t.Fatal(err)
 	}
 	server, _ := roomURL(serverURL, "a b")
-	return &pathMap{server: server, roomParams: roomParameters(template), scheme: "https", host: "edge.example.com", prefix: prefix}
+	return &pathMap{server: server, fixedParams: fixedParameters(template), scheme: "https", host: "edge.example.com", prefix: prefix}
 }
 
 // Rule 17.8: A client cannot replace the room in the agent's URL, and a room that the server has only rejected is released.
@@ -32,6 +32,19 @@ func TestTargetIsAppendedToTheAgentsURL(t *testing.T) {
 		{"/?doc={room}", "?d%6Fc=other&doc&a=1", "/?doc=a%20b&a=1"},
 		{"/?doc={room}", "?doc[]=r2&DOC=r2&doc%5B0%5D=r2&[doc]=r2&+doc=r2&doc%00x=r2&a=1;doc=r2&docs=1&a[doc]=1", "/?doc=a%20b&docs=1&a[doc]=1"},
 		{"/?doc_id={room}&f[doc]={room}", "?doc.id=r2&doc+id=r2&doc[id=r2&F[doc][]=r2&f[page]=1", "/?doc_id=a%20b&f[doc]=a%20b&f[page]=1"},
+	} {
+		if got := newTestPaths(t, "http://localhost:3000"+test.server, "").toServer(test.target).RequestURI(); got != test.want {
+			t.Errorf("%q at %q: got %q, want %q", test.target, test.server, got, test.want)
+		}
+	}
+}
+
+func TestClientCannotOverrideTheAgentsParameters(t *testing.T) {
+	for _, test := range []struct{ server, target, want string }{
+		{"/?role=viewer", "?role=editor&page=2", "/?role=viewer&page=2"},
+		{"/?role=viewer", "?ROLE=editor&r%6Fle=editor&role[]=editor&a=1;role=editor", "/?role=viewer"},
+		{"/?transport=bus", "?transport=taxi&EIO=4", "/?transport=bus&EIO=4"},
+		{"/?EIO=4&transport=websocket&role=viewer", "?EIO=3&transport=polling&role=editor", "/?role=viewer&EIO=3&transport=polling"},
 	} {
 		if got := newTestPaths(t, "http://localhost:3000"+test.server, "").toServer(test.target).RequestURI(); got != test.want {
 			t.Errorf("%q at %q: got %q, want %q", test.target, test.server, got, test.want)
