@@ -39,7 +39,7 @@ type appsCommand struct {
 
 type secretFlags struct {
 	SecretFile      string `help:"File (mode 0600) with the app secret. If omitted, a new secret is generated." placeholder:"FILE"`
-	AllowWeakSecret bool   `help:"Whether to accept a secret shorter than 22 characters."`
+	AllowWeakSecret bool   `help:"Whether to accept a secret shorter than 22 characters, or one that looks like a placeholder."`
 }
 
 type appSettings struct {
@@ -119,7 +119,6 @@ func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client
 		return err
 	}
 
-	file.warnOfPlaceholder(w)
 	req := admin.CreateAppRequest{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
 	app, err := client.CreateApp(ctx, req)
 	return c.printResult(w, app, err, func(t io.Writer) {
@@ -211,7 +210,6 @@ func (c *secretAddCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err := file.repeatRawForms(ctx, client, id); err != nil {
 		return err
 	}
-	file.warnOfPlaceholder(w)
 	added, err := client.AddSecret(ctx, id, admin.AddSecretRequest{Secret: file.Text, AllowWeakSecret: c.AllowWeakSecret})
 	return c.printResult(w, added, err, func(t io.Writer) {
 		writeRow(t, "fingerprint", added.Fingerprint)

@@ -40,15 +40,3 @@ func TestSecretAddRepeatsTheRawSecretThatTheAppHas(t *testing.T) {
 		}
 	}
 }
-
-func TestSecretThatIsACommandGetsAWarning(t *testing.T) {
-	for text, want := range map[string]bool{"$(openssl rand -hex 32)": true, "a-secret-that-is-long-enough": false, "": false} {
-		var said strings.Builder
-		file := secretFile{path: "app.secret"}
-		file.Text = text
-		file.warnOfPlaceholder(&cli{stderr: &said})
-		if strings.Contains(said.String(), "app.secret looks like a command") != want || !want && said.Len() > 0 {
-			t.Errorf("%q: got %q", text, said.String())
-		}
-	}
-}

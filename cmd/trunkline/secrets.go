@@ -37,13 +37,6 @@ func readOptionalSecret(flag, path string) (string, error) {
 	return f.Text, err
 }
 
-// warnOfPlaceholder only warns, because scripts may rely on such a secret.
-func (f secretFile) warnOfPlaceholder(w *cli) {
-	if kind := usertext.PlaceholderKind(f.Text); kind != "" {
-		w.warn(fmt.Sprintf("the secret in %s looks like %s, so others can guess it; omit --secret-file to generate one", f.path, kind))
-	}
-}
-
 // rawForms returns the secrets other than f.Text that an existing app may have got from the file: the raw bytes, and those
 // bytes after JSON has replaced their invalid UTF-8.
 func (f secretFile) rawForms() []string {

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -26,20 +27,23 @@ const (
 // ErrInUse is returned when a name or secret already belongs to another app.
 var ErrInUse = errors.New("conflict with another app")
 
-// CheckSecret returns an error if the secret has an invalid length or belongs to another app. allowWeak waives the minimum
-// length.
+// CheckSecret returns an error if the secret has an invalid length, looks like a placeholder or belongs to another app. allowWeak
+// accepts a short secret or a placeholder.
 func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) error {
 	hash := wire.AppIDOf(string(secret))
 	owner, inUse := p.Table.AppBySecret(hash)
 	if a, _ := p.Table.App(hash); !inUse && a.Listed {
 		owner, inUse = hash, true // an app's first secret stays reserved after its removal
 	}
+	placeholder := usertext.PlaceholderKind(string(secret))
 
 	switch {
 	case len(secret) > maxSecretLength:
 		return fmt.Errorf("app secret must be at most %d bytes, got %d", maxSecretLength, len(secret))
 	case len(secret) < MinSecretLength && !allowWeak:
 		return fmt.Errorf("app secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", MinSecretLength)
+	case placeholder != "" && !allowWeak:
+		return fmt.Errorf("app secret looks like %s, so others can guess it; omit it to generate one, or pass --allow-weak-secret", placeholder)
 	case inUse && owner != app:
 		return fmt.Errorf("%w: secret is in use by app %s; choose another secret", ErrInUse, owner)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/placement"
@@ -49,6 +50,21 @@ func TestNamesAndSecretsAreFreedWithTheirApp(t *testing.T) {
 	apply(t, p, &placement.DeleteApp{App: id, Expect: p.Table.Index()})
 	if err := checkNewApp(p, "new"); err != nil {
 		t.Errorf("after the deletion: %v", err)
+	}
+}
+
+func TestPlaceholderIsAWeakSecret(t *testing.T) {
+	p := withApps(t, 0)
+	for _, secret := range []wire.Secret{"$(openssl rand -hex 32)", "${PRODUCTION_APP_SECRET}", "replace-me-with-a-long-secret"} {
+		if err := p.CheckSecret(wire.AppID{}, secret, false); err == nil || !strings.Contains(err.Error(), "others can guess it") {
+			t.Errorf("%s: got %v", string(secret), err)
+		}
+		if err := p.CheckSecret(wire.AppID{}, secret, true); err != nil {
+			t.Errorf("%s, with weak secrets allowed: %v", string(secret), err)
+		}
+	}
+	if err := p.CheckSecret(wire.AppID{}, "a-secret-that-is-long-enough", false); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -65,8 +65,9 @@ func New(name, id string, secret wire.Secret) (*App, error) {
 	}
 
 	// There is no table yet, so check against an empty one, which applies only the rules that involve no other app.
+	// Ensure checks for a placeholder.
 	noOtherApps := apps.Policy{Table: placement.New()}
-	if err := cmp.Or(noOtherApps.CheckName(a.id, name), noOtherApps.CheckSecret(a.id, secret, false)); err != nil {
+	if err := cmp.Or(noOtherApps.CheckName(a.id, name), noOtherApps.CheckSecret(a.id, secret, true)); err != nil {
 		return nil, err
 	}
 	return a, nil
