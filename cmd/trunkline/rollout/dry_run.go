@@ -35,7 +35,10 @@ func (d *dryRuns) runStored(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	if sample.Outcome == admin.CheckUnreadable || sample.Outcome == admin.CheckPending {
-		d.cfg.Progress(fmt.Sprintf("warning: backend %q cannot list the stored rooms, so only running rooms are checked; see its log", backends[0].BackendName))
+		const reason = "it cannot list the stored rooms, so none of them is checked; see its log, or accept that with --tolerate 1"
+		if err := d.judge.count(&Failure{BackendName: backends[0].BackendName, Reason: reason}); err != nil {
+			return 0, err
+		}
 	}
 	// A release that has failed may stop only if the new backends can load what it has saved.
 	onStandby := slices.DeleteFunc(d.fleet.checkers(d.fleet.old), func(b admin.Backend) bool { return !b.Standby })

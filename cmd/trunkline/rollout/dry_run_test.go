@@ -1,0 +1,38 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// unlistedStore is a cluster whose backends cannot list their store.
+type unlistedStore struct{ API }
+
+func (unlistedStore) CheckBackend(context.Context, uint64, admin.CheckRequest) (admin.CheckResult, error) {
+	return admin.CheckResult{Outcome: admin.CheckUnreadable}, nil
+}
+
+func TestStoreThatCannotBeListedStopsTheRolloutUnlessTolerated(t *testing.T) {
+	c := &cluster{api: unlistedStore{}, timeout: time.Minute}
+	f := &fleet{new: []admin.Backend{{ID: 1, BackendName: "new"}}, can: map[uint64]admin.BackendAbilities{1: {Checks: true}}}
+	var progress string
+	run := func(tolerate int) error {
+		cfg := Config{Tolerate: tolerate, Progress: func(line string) { progress += line }}
+		d := &dryRuns{cluster: c, fleet: f, judge: newJudge(c, f, cfg), cfg: cfg}
+		_, err := d.runStored(t.Context())
+		return err
+	}
+
+	err := run(0)
+	if failure, ok := errors.AsType[*Failure](err); !ok || !strings.Contains(failure.Reason, "--tolerate 1") {
+		t.Errorf("got %v, want a failure that names the flag", err)
+	}
+	if err := run(1); err != nil || !strings.Contains(progress, "cannot list the stored rooms") {
+		t.Errorf("with one failure tolerated: got %v and the progress %q", err, progress)
+	}
+}
