@@ -37,11 +37,9 @@ type ProcessConfig struct {
 	// less if that would fill the agent. Requests with the app's secret are exempt from this limit and the next two.
 	MaxRoomsPerUser int
 	// MaxRoomsPerAddress limits the running rooms that all users at one address other than loopback have started. The default is three
-	// quarters of MaxRooms, and at least MaxRoomsPerUser. The default does not count creates, because a matchmaker sends those of all
-	// users from one address.
+	// quarters of MaxRooms, and at least MaxRoomsPerUser.
 	MaxRoomsPerAddress int
-	// StartsPerMinute limits the rate at which one user or address starts rooms. The default is 30. A create counts against its address
-	// only if this field is set, and always against its user.
+	// StartsPerMinute limits the rate at which one user or address starts rooms. The default is 30.
 	StartsPerMinute int
 	// ReadyPath is a path, such as "/healthz", at which a new process must answer a GET with a status from 200 to 399 before it gets
 	// clients. Without it, a process is ready when its port is open, and its first clients wait while it answers 503.
@@ -126,11 +124,12 @@ func (c *ProcessConfig) check(serverURL, secret string, log *slog.Logger) error 
 	return nil
 }
 
-// withDefaults returns a copy of c with defaults for MaxRoomsPerUser, StartTimeout, Idle and StopTimeout where they are unset. It leaves
-// MaxRoomsPerAddress and StartsPerMinute to newRoomLimits, which must know whether they are set.
+// withDefaults returns a copy of c with defaults for the limits and timeouts that are unset.
 func (c ProcessConfig) withDefaults() ProcessConfig {
 	c.Command = slices.Clone(c.Command)
 	c.MaxRoomsPerUser = cmp.Or(c.MaxRoomsPerUser, min(3, c.MaxRooms-1), 1)
+	c.MaxRoomsPerAddress = cmp.Or(c.MaxRoomsPerAddress, max(c.MaxRooms*3/4, c.MaxRoomsPerUser))
+	c.StartsPerMinute = cmp.Or(c.StartsPerMinute, defaultStartsPerMinute)
 	c.StartTimeout = cmp.Or(c.StartTimeout, 30*time.Second)
 	c.Idle = cmp.Or(c.Idle, time.Minute)
 	c.StopTimeout = cmp.Or(c.StopTimeout, 10*time.Second)

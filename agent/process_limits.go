@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"sync"
@@ -24,17 +23,6 @@ const (
 type starter struct {
 	user string     // the user's ID, or the host of a caller without a token, each with its own prefix
 	addr netip.Addr // invalid for loopback, and for a create that has passed an older node
-
-	isCreator bool // the address may be that of a matchmaker, which creates the rooms of all users
-}
-
-// countedAddr returns the IP address against which a per-address limit counts the start of a room, or an invalid address if there is
-// none. For a create, it returns the address only if isSet, which states that the limit was configured explicitly.
-func (s starter) countedAddr(isSet bool) netip.Addr {
-	if s.isCreator && !isSet {
-		return netip.Addr{}
-	}
-	return s.addr
 }
 
 func starterOf(user, addr string, flags wire.RequestFlags) (s starter) {
@@ -63,9 +51,7 @@ func creatorOf(by wire.Creator) starter {
 		return starterOf(by.User, "", 0)
 	}
 
-	s := starterOf(by.User, addr.String(), 0)
-	s.isCreator = true
-	return s
+	return starterOf(by.User, addr.String(), 0)
 }
 
 // roomLimits decides who may start a room's process. It limits the running rooms of the agent, of each user and of each address, and the
@@ -77,22 +63,15 @@ type roomLimits struct {
 	userRooms  ratelimit.Quota[string]    // the places that are taken, by starter.user
 	addrRooms  ratelimit.AddrQuota        // the same by address
 
-	isAddrRoomsSet, isStartsSet bool // MaxRoomsPerAddress and StartsPerMinute are not the defaults; constant
-
 	mu       sync.Mutex           // guards the fields below, and makes each decision over all limits atomic
 	rooms    int                  // the number of rooms that have a process
 	refusals map[string]time.Time // by user, so that no single user can cause many machines to be added; by room for callers with the secret
 }
 
 func newRoomLimits(cfg ProcessConfig) *roomLimits {
-	isAddrRoomsSet := cfg.MaxRoomsPerAddress != 0
-	isStartsSet := cfg.StartsPerMinute != 0
-	cfg.MaxRoomsPerAddress = cmp.Or(cfg.MaxRoomsPerAddress, max(cfg.MaxRooms*3/4, cfg.MaxRoomsPerUser))
-	cfg.StartsPerMinute = cmp.Or(cfg.StartsPerMinute, defaultStartsPerMinute)
-
 	perSecond := float64(cfg.StartsPerMinute) / 60
 	return &roomLimits{
-		cfg: cfg, isAddrRoomsSet: isAddrRoomsSet, isStartsSet: isStartsSet, refusals: map[string]time.Time{},
+		cfg: cfg, refusals: map[string]time.Time{},
 		userStarts: ratelimit.NewBuckets[string](perSecond, cfg.StartsPerMinute),
 		addrStarts: ratelimit.NewAddrBuckets(perSecond, cfg.StartsPerMinute),
 	}
@@ -107,13 +86,12 @@ func (l *roomLimits) takePlace(room wire.RoomID, s starter) error {
 	if s.user != "" && l.userRooms.Used(s.user) >= l.cfg.MaxRoomsPerUser {
 		return errUserRooms
 	}
-	addr := s.countedAddr(l.isAddrRoomsSet)
-	withinLimit := !addr.IsValid() || l.addrRooms.Acquire(addr, l.cfg.MaxRoomsPerAddress)
+	withinLimit := !s.addr.IsValid() || l.addrRooms.Acquire(s.addr, l.cfg.MaxRoomsPerAddress)
 	if !withinLimit {
 		return errAddressRooms
 	}
 	if err := l.checkStart(room, s); err != nil {
-		l.releaseAddress(addr)
+		l.releaseAddress(s.addr)
 		return err
 	}
 
@@ -145,8 +123,7 @@ func (l *roomLimits) checkStart(room wire.RoomID, s starter) error {
 	if !userMay {
 		return rateError{errUserStarts, l.startInterval()}
 	}
-	addr := s.countedAddr(l.isStartsSet)
-	addrMay := !addr.IsValid() || l.addrStarts.Allow(addr, now)
+	addrMay := !s.addr.IsValid() || l.addrStarts.Allow(s.addr, now)
 	if !addrMay {
 		return rateError{errAddressStarts, l.startInterval()}
 	}
@@ -169,7 +146,7 @@ func (l *roomLimits) release(s starter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rooms--
-	l.releaseAddress(s.countedAddr(l.isAddrRoomsSet))
+	l.releaseAddress(s.addr)
 	if s.user != "" {
 		l.userRooms.Release(s.user)
 	}

@@ -53,7 +53,7 @@ func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 	for _, caller := range []func(i int) starter{
 		func(int) starter { return creatorOf(wire.Creator{User: "ann"}) },
 		func(i int) starter { return starterOf(fmt.Sprint(i), "192.0.2.1", 0) },
-		matchmakerFor,
+		guestAtOneAddress,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			limits := newRoomLimits(ProcessConfig{MaxRooms: 2, StartsPerMinute: 6}.withDefaults())
@@ -74,30 +74,41 @@ func TestStartsAreLimitedByUserAndByAddress(t *testing.T) {
 	}
 }
 
-func matchmakerFor(user int) starter {
+func guestAtOneAddress(user int) starter {
 	return creatorOf(wire.Creator{User: fmt.Sprint(user), Addr: netip.MustParseAddr("192.0.2.1").As16()})
 }
 
-func TestDefaultRateOfStartsHoldsUpNoMatchmaker(t *testing.T) {
-	limits := newRoomLimits(ProcessConfig{MaxRooms: 2}.withDefaults())
-	for user := range 10 * defaultStartsPerMinute {
-		if err := limits.takePlace(1, matchmakerFor(user)); err != nil {
-			t.Fatalf("create %d: %v", user, err)
+func TestDefaultRateOfStartsCountsCreatesWithoutTheSecret(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limits := newRoomLimits(ProcessConfig{MaxRooms: 2}.withDefaults())
+		matchmaker := creatorOf(wire.Creator{Server: true, Addr: netip.MustParseAddr("192.0.2.1").As16()})
+		for user := range 10 * defaultStartsPerMinute {
+			if err := limits.takePlace(1, matchmaker); err != nil {
+				t.Fatalf("the matchmaker's create %d: %v", user, err)
+			}
+			limits.release(matchmaker)
+
+			err := limits.takePlace(1, guestAtOneAddress(user))
+			if errors.Is(err, errAddressStarts) != (user >= defaultStartsPerMinute) {
+				t.Fatalf("the create of guest %d: %v", user, err)
+			}
+			if err == nil {
+				limits.release(guestAtOneAddress(user))
+			}
 		}
-		limits.release(matchmakerFor(user))
-	}
+	})
 }
 
 // Proves rule processes.2.
 func TestGuestsAtOneAddressFillNoAgentWithCreatesAndJoins(t *testing.T) {
 	addr := netip.MustParseAddr("192.0.2.1")
 	for maxRooms := 2; maxRooms <= 30; maxRooms++ {
-		limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms, MaxRoomsPerAddress: maxRooms * 3 / 4}.withDefaults())
+		limits := newRoomLimits(ProcessConfig{MaxRooms: maxRooms}.withDefaults())
 		for i := range 100 {
 			guest := fmt.Sprint(i / 4)
 			_ = limits.takePlace(1, []starter{creatorOf(wire.Creator{User: guest, Addr: addr.As16()}), starterOf(guest, addr.String(), 0)}[i%2])
 		}
-		if limits.rooms != limits.cfg.MaxRoomsPerAddress {
+		if limits.rooms != limits.cfg.MaxRoomsPerAddress || limits.rooms == maxRooms {
 			t.Errorf("the address has %d of %d rooms", limits.rooms, maxRooms)
 		}
 		if err := limits.takePlace(1, creatorOf(wire.Creator{User: "ann", Addr: addr.Next().As16()})); err != nil {

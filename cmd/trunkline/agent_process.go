@@ -16,8 +16,8 @@ type processFlags struct {
 	Command            verbatimList    `arg:"" optional:"" help:"Program to start for each room, with its arguments, after '--'. {port} stands for the port to listen on, and {room-id} for the room's ID in hexadecimal."`
 	MaxRooms           int             `group:"One process for each room" help:"Maximum number of processes. Required with a command." placeholder:"N" zero:"invalid"`
 	MaxRoomsPerUser    int             `group:"One process for each room" help:"Maximum number of running rooms that one user, or one address without a token, has started. Default: 3, or less if that would fill the agent." placeholder:"N" zero:"invalid"`
-	MaxRoomsPerAddress int             `group:"One process for each room" help:"Maximum number of running rooms that all users at one address, other than loopback, have started. Default: three quarters of --max-rooms, and at least --max-rooms-per-user, without counting creates." placeholder:"N" zero:"invalid"`
-	StartsPerMinute    int             `group:"One process for each room" help:"Maximum number of rooms that one user or address may start in a minute. A create counts against its address only if you set this flag." placeholder:"N" default:"30" zero:"invalid"`
+	MaxRoomsPerAddress int             `group:"One process for each room" help:"Maximum number of running rooms that all users at one address, other than loopback, have started. Default: three quarters of --max-rooms, and at least --max-rooms-per-user." placeholder:"N" zero:"invalid"`
+	StartsPerMinute    int             `group:"One process for each room" help:"Maximum number of rooms that one user or address may start in a minute." placeholder:"N" default:"30" zero:"invalid"`
 	ReadyPath          string          `group:"One process for each room" help:"Path at which a new process must answer a GET with a status from 200 to 399 before it gets clients. Default: its open port counts, and its first clients wait while it answers 503." placeholder:"PATH"`
 	StartTimeout       server.Duration `group:"One process for each room" help:"Maximum time until a process is ready." placeholder:"TIME" default:"30s" zero:"invalid"`
 	Idle               server.Duration `group:"One process for each room" help:"Time without sessions, requests and touches of its TRUNKLINE_BUSY_FILE after which a process is stopped." placeholder:"TIME" default:"1m" zero:"invalid"`
@@ -55,12 +55,8 @@ func (c *agentCommand) configureProcesses(cfg *agent.Config, parsed *kong.Contex
 
 	cfg.Process = &agent.ProcessConfig{
 		Command: c.Command, MaxRooms: c.MaxRooms, MaxRoomsPerUser: c.MaxRoomsPerUser, MaxRoomsPerAddress: c.MaxRoomsPerAddress,
-		StartTimeout: c.StartTimeout.Duration(), Idle: c.Idle.Duration(), StopTimeout: c.StopTimeout.Duration(),
-		ReadyPath: c.ReadyPath, ReportOutput: c.ReportOutput, RoomMemory: int64(c.RoomMemory), StdinOpen: c.StdinOpen,
-	}
-	if slices.Contains(given, "starts-per-minute") {
-		// Pass the value only if the user gave it, because a limit that is set also counts creates against their address.
-		cfg.Process.StartsPerMinute = c.StartsPerMinute
+		StartsPerMinute: c.StartsPerMinute, StartTimeout: c.StartTimeout.Duration(), Idle: c.Idle.Duration(),
+		StopTimeout: c.StopTimeout.Duration(), ReadyPath: c.ReadyPath, ReportOutput: c.ReportOutput, RoomMemory: int64(c.RoomMemory), StdinOpen: c.StdinOpen,
 	}
 	if slices.Contains(given, "finish-within") {
 		// The flag's default is meant for requests. Running rooms get time to finish only if the user asks for it.
