@@ -57,7 +57,7 @@ var jsMutants = []mutant{
 // checkJS runs the mutant's tests in a copy of the JavaScript SDK. They must pass without the mutation, and fail with it.
 func (m mutant) checkJS(t *testing.T) {
 	root := t.TempDir()
-	for _, dir := range []string{"bin", "sdk/js", "sdk/store/testdata", "docs"} { // some tests read golden records or examples
+	for _, dir := range []string{"bin", "sdk/js", "sdk/store/testdata", "docs", "test/jsbubble"} { // some tests need golden records, examples or fake time
 		if err := os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join("../..", dir))); err != nil {
 			t.Fatalf("%v; run 'make mutants'", err)
 		}
