@@ -23,9 +23,9 @@ func TestNoSingleUserOrAddressFillsAnAgent(t *testing.T) {
 	}{
 		"user":    {func(i int) starter { return starterOf("ann", fmt.Sprint("192.0.2.", i), 0) }, [2]int{1, 3}},
 		"creator": {func(int) starter { return creatorOf(wire.Creator{User: "ann"}) }, [2]int{1, 3}},
-		"matchmaker": {func(i int) starter {
+		"creators at one address": {func(i int) starter {
 			return creatorOf(wire.Creator{User: fmt.Sprint(i), Addr: netip.MustParseAddr(fmt.Sprint("2001:db8::", i)).As16()})
-		}, [2]int{2, 20}},
+		}, [2]int{1, 15}},
 		"creator with the secret": {func(int) starter {
 			return creatorOf(wire.Creator{User: "server", Addr: netip.MustParseAddr("192.0.2.1").As16(), Server: true})
 		}, [2]int{2, 20}},
