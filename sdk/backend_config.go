@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -47,7 +48,8 @@ type BackendConfig struct {
 	// the cluster prefers other backends for new rooms. If Load is set, its result replaces the session count as the measure
 	// of utilization. Zero means 1,000 rooms and any number of sessions.
 	Capacity int
-	// Login lists the login methods that the app allows. A new app allows none, except under `trunkline dev`.
+	// Login lists the login methods that the app allows. A new app allows none, except under `trunkline dev`. An empty Login turns
+	// guests off in any app.
 	Login *Login
 	// TLS is the optional TLS configuration. Its ServerName defaults to the host of the address.
 	TLS *tls.Config
@@ -183,6 +185,18 @@ type Login struct {
 	Google *GoogleLogin `json:"google,omitempty"`
 	// OIDC enables logins with ID tokens of OpenID Connect issuers. Each key is the name of a login method, as in /login/NAME.
 	OIDC map[string]OIDCLogin `json:"oidc,omitempty"`
+}
+
+// encode returns the login configuration of a registration. An empty one would leave the app's default in place.
+func (l *Login) encode() []byte {
+	if l == nil {
+		return nil
+	}
+	encoded, _ := json.Marshal(l) // cannot fail for strings
+	if string(encoded) == "{}" {
+		return []byte(`{"anonymous":false}`)
+	}
+	return encoded
 }
 
 // AnonymousLogin configures anonymous logins. Its only setting is the separator between the words of a generated user name.

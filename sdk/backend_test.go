@@ -472,3 +472,15 @@ func TestBackendRunsAgainAfterItStopped(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptyLoginTurnsGuestsOff(t *testing.T) {
+	for want, login := range map[string]*Login{"": nil, `{"anonymous":false}`: {}} {
+		memnet.Test(t, func(t *testing.T) {
+			c := newTunnelNode(t)
+			runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Login: login}, recordingHandlers(newEventLog()))
+			if got := string(c.nextTunnel(t).reg.Login); got != want {
+				t.Errorf("registered the logins %q, want %q", got, want)
+			}
+		})
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -77,9 +76,7 @@ func (c *connector) configure(secrets secretReadings, savesRooms bool) {
 		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Version: cfg.Version,
 		Capacity: uint32(cfg.Capacity), SavesRooms: savesRooms, Grace: cfg.Grace, IsProxy: cfg.Proxy,
 	}
-	if cfg.Login != nil {
-		c.reg.Login, _ = json.Marshal(cfg.Login) // cannot fail for strings
-	}
+	c.reg.Login = cfg.Login.encode()
 	rand.Read(c.reg.Incarnation[:])
 	c.reg.BackendName = cmp.Or(c.reg.BackendName, hex.EncodeToString(c.reg.Incarnation[:]))
 }
