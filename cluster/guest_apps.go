@@ -8,10 +8,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// RecordGuestApps records which apps an earlier release has left in the table, unless a node has done so. These keep allowing guests by
+// RecordGuestApps records which apps of an earlier release have allowed guests, unless a node has done so. These keep allowing guests by
 // default. Call it before PutKey and PutApp. If the table has no space for the record, it logs a warning.
-func (p *Proposer) RecordGuestApps(ctx context.Context) error {
-	for _, cmd := range p.table.RecordGuestApps() {
+func (p *Proposer) RecordGuestApps(ctx context.Context, allowedGuests func(login []byte) bool) error {
+	for _, cmd := range p.table.RecordGuestApps(allowedGuests) {
 		err := outcomeError(p.commit(ctx, cmd))
 		if errors.Is(err, placement.ErrFull) {
 			p.log.Warn("the table's records are full, so new apps allow guests by default; remove a webhook or a share link, and restart a node")

@@ -10,7 +10,7 @@ func TestNewAppDoesNotInheritTheGuestsOfADeletedOne(t *testing.T) {
 	l := startNode(t, Config{})
 	create := func() { l.must(l.PutApp(t.Context(), app, placement.Secret{Hash: app}, placement.AppSettings{})) }
 	create()
-	l.must(l.RecordGuestApps(t.Context()))
+	l.must(l.RecordGuestApps(t.Context(), func([]byte) bool { return true }))
 	if !l.Table().HasGuestsByDefault(app) {
 		t.Fatal("the existing app has lost its guests")
 	}

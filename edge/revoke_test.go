@@ -160,7 +160,7 @@ func TestLoginMethodThatIsTurnedOffClosesItsSessions(t *testing.T) {
 			App: wire.AppIDOf(secret), BackendName: "release 2", Node: owner.placer.node, Login: []byte(`{"nickname":true}`),
 		})
 		synctest.Wait()
-		checkReceived(t, "the anonymous guest", anonymous.takeFrames(), "registered; closed 4401 "+string(entrance.ErrLoginOff))
+		checkReceived(t, "the anonymous guest", anonymous.takeFrames(), "registered; closed 1013 "+string(entrance.ErrLoginOff))
 		checkReceived(t, "the guest with a nickname", nickname.takeFrames(), "registered")
 		anonymousSession.Leave(false)
 		nicknameSession.Leave(false)
@@ -174,7 +174,7 @@ func TestLoginMethodThatIsTurnedOffClosesItsSessions(t *testing.T) {
 func TestHathoraBackendThatListsNoLoginAllowsGuests(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, _ *testNode) {
 		app, table := wire.AppIDOf(secret), owner.r.env.Table
-		for _, cmd := range table.RecordGuestApps() {
+		for _, cmd := range table.RecordGuestApps(apps.AllowedGuests) {
 			owner.placer.apply(cmd)
 		}
 		logins := apps.NewLogins(table, false)

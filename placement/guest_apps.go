@@ -21,15 +21,18 @@ const appIDSize = len(wire.AppID{})
 
 func guestAppsPart(n int) string { return GuestAppsRecord + "/" + strconv.Itoa(n) }
 
-// RecordGuestApps returns the commands that record the table's apps as allowing guests by default, or none if that has been done. They must
-// be committed in order, before the node publishes a token key or creates an app.
-func (t *Table) RecordGuestApps() []Command {
+// RecordGuestApps returns the commands that record the apps whose login configuration has allowed guests, or none if that has been done.
+// They must be committed in order, before the node publishes a token key or creates an app.
+func (t *Table) RecordGuestApps(allowedGuests func(login []byte) bool) []Command {
+	apps := t.Apps()
 	var ids []byte
-	for _, app := range t.Apps() {
-		ids = append(ids, app.ID[:]...)
+	for _, app := range apps {
+		if allowedGuests(t.Login(app.ID)) {
+			ids = append(ids, app.ID[:]...)
+		}
 	}
 	isUpgrade := byte(0)
-	if len(ids) > 0 || len(t.Keys()) > 0 {
+	if len(apps) > 0 || len(t.Keys()) > 0 {
 		isUpgrade = 1
 	}
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/internal/limits/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 	"github.com/trunkline-edge/trunkline/internal/protocol/spread"
@@ -111,7 +112,7 @@ func (n *node) start(ctx context.Context) error {
 	n.webhooks.Refresh(ctx)
 	run.start(ctx, "replication", n.spread.Run) // stops after the components that write records
 
-	if err := n.cluster.RecordGuestApps(ctx); err != nil {
+	if err := n.cluster.RecordGuestApps(ctx, apps.AllowedGuests); err != nil {
 		return err
 	}
 

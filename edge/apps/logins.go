@@ -52,6 +52,12 @@ func (l *Logins) LoginEnabled(app wire.AppID, method string) bool {
 	return config.Enabled(method)
 }
 
+// AllowedGuests reports whether a login configuration lets guests into an app of 0.8.0 or earlier.
+func AllowedGuests(login []byte) bool {
+	config, err := auth.ParseLogin(login)
+	return err == nil && (!config.Configured || config.Anonymous || config.Nickname)
+}
+
 func (l *Logins) read(app wire.AppID) auth.LoginConfig {
 	config, err := auth.ParseLogin(l.table.Login(app))
 	if err != nil {

@@ -59,7 +59,7 @@ func checkGuests(t *testing.T, when string, logins *Logins, app wire.AppID, want
 
 func TestLoginMethodIsOffUntilItIsListed(t *testing.T) {
 	table, app := newLoginTable(t), wire.AppID{1}
-	table.apply(table.RecordGuestApps()...)
+	table.apply(table.RecordGuestApps(AllowedGuests)...)
 	logins := NewLogins(table.Table, false)
 	checkGuests(t, "unlisted", logins, app, "")
 
@@ -81,7 +81,7 @@ func TestAppsOfAnEarlierReleaseKeepTheirGuests(t *testing.T) {
 	for i := range count {
 		table.create(id(i), "")
 	}
-	table.apply(table.RecordGuestApps()...)
+	table.apply(table.RecordGuestApps(AllowedGuests)...)
 	logins := NewLogins(table.Table, false)
 	for i := range count {
 		checkGuests(t, "an existing app", logins, id(i), "anonymous nickname")
@@ -89,11 +89,29 @@ func TestAppsOfAnEarlierReleaseKeepTheirGuests(t *testing.T) {
 	checkGuests(t, "an unlisted app", logins, id(count), "anonymous nickname")
 
 	table.create(id(count), "")
-	table.apply(table.RecordGuestApps()...) // the next node starts
+	table.apply(table.RecordGuestApps(AllowedGuests)...) // the next node starts
 	checkGuests(t, "a new app", logins, id(count), "")
 
 	table.register(id(0), "a", `{"anonymous":false}`)
 	checkGuests(t, "turned off", logins, id(0), "")
+}
+
+func TestReleaseWithoutALoginListGetsGuestsOnlyIfTheAppHadThem(t *testing.T) {
+	for login, want := range map[string]string{
+		`{"google":{"clientId":"c"}}`: "",
+		`{"anonymous":false}`:         "",
+		`{"google":null}`:             "anonymous nickname",
+		`{"anonymous":true}`:          "anonymous nickname",
+	} {
+		table, app := newLoginTable(t), wire.AppID{1}
+		table.create(app, "")
+		old := table.register(app, "old", login)
+		table.apply(table.RecordGuestApps(AllowedGuests)...)
+
+		table.register(app, "new", "")
+		table.apply(&placement.MarkGone{Backend: old.Backend, Gen: old.Gen})
+		checkGuests(t, "after "+login, NewLogins(table.Table, false), app, want)
+	}
 }
 
 func TestInvalidLoginConfigDisablesLogins(t *testing.T) {

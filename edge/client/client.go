@@ -115,7 +115,15 @@ func (c *client) refuse(why *entrance.Refusal) {
 	c.close(details)
 }
 
-func (c *client) rejectToken(err error) { c.refuse(entrance.RefuseToken(err)) }
+// rejectToken closes the connection because of its token. A native client that has already joined waits for its login method to return.
+func (c *client) rejectToken(err error) {
+	refusal := entrance.RefuseToken(err)
+	n, isNative := c.transport.(*native)
+	if isNative && (n.resumed || c.session != nil) && errors.Is(err, entrance.ErrLoginOff) {
+		refusal.Code = wire.CodeTryLater
+	}
+	c.refuse(refusal)
+}
 
 // finishLeaving closes the connection with the code that the client gave when it began to leave, and records the client as the cause.
 func (c *client) finishLeaving() { c.closeWithLabel(c.leaveCode, "", labelClient) }

@@ -116,12 +116,12 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 		c.app = body.App
 	}
 
+	n.resumed = resumed
 	admitted, ok := hs.authenticate(body.Token)
 	if !ok {
 		return
 	}
 
-	n.resumed = resumed
 	n.expectedSeq = max(body.Next, 1)
 	if resumed {
 		n.sent = body.Seen

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,6 +38,43 @@ func TestNodeWithOutdatedKeysAsksTheClientToRetry(t *testing.T) {
 	c := w.dial("/connect/" + testApp.String())
 	c.send(0x82, `{"stateId":"abc","token":"from a new node"}`)
 	c.expectClose(wire.CodeTryLater)
+}
+
+type loginOffAuth struct{}
+
+func (loginOffAuth) Verify(token []byte) (entrance.Claims, error) {
+	if string(token) == goodToken {
+		return entrance.Claims{App: testApp, User: "ann"}, nil
+	}
+	return entrance.Claims{}, entrance.ErrLoginOff
+}
+
+func TestOnlyAClientThatHasJoinedWaitsForItsLoginMethod(t *testing.T) {
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Auth = loginOffAuth{} })
+	connect := func(flags wire.Flags, token string, more []byte) *nativeClient {
+		conn := w.DialRaw(w.TCP)
+		body := wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(token)}
+		_, err := conn.Write(append(connectFrame(flags, body), more...))
+		testenv.Check(t, err)
+		return &nativeClient{t: t, r: conn}
+	}
+	reason := string(entrance.ErrLoginOff)
+
+	if got := connect(0, "off", nil).readClose(); got != (closeInfo{wire.CodeBadToken, reason}) {
+		t.Errorf("a first join got %v", got)
+	}
+	if got := connect(wire.Resumed, "off", nil).readClose(); got != (closeInfo{wire.CodeTryLater, reason}) {
+		t.Errorf("a rejoin got %v", got)
+	}
+
+	joined := connect(0, goodToken, wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte("off")}))
+	joined.readHello()
+	if f := joined.readFrame(); f.Type != wire.Connected {
+		t.Fatalf("got %v, want Connected", f.Type)
+	}
+	if f := joined.readFrame(); f.Type != wire.Close || f.Code != wire.CodeTryLater {
+		t.Errorf("a renewal got %v with code %d", f.Type, f.Code)
+	}
 }
 
 func TestTokenForOneRoom(t *testing.T) {

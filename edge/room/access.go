@@ -12,7 +12,8 @@ import (
 // refusalSecretRemoved has the code after which a client tries a new token.
 var refusalSecretRemoved = &entrance.Refusal{Code: wire.CodeTokenExpired, Reason: "The secret that signed the token was removed; get a new token"}
 
-var refusalLoginOff = &entrance.Refusal{Code: wire.CodeTokenExpired, Reason: string(entrance.ErrLoginOff)}
+// refusalLoginOff makes a client retry with the same token, because the method may be off only while a backend restarts.
+var refusalLoginOff = &entrance.Refusal{Code: wire.CodeTryLater, Reason: string(entrance.ErrLoginOff)}
 
 // checkAccess returns a refusal if the table denies the caller its app. Bans never apply to the app's servers, whose user ID a player may
 // have too.

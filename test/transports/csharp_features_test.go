@@ -52,6 +52,8 @@ func TestCSharpClient(t *testing.T) {
 			"an expired guest stays the same user":  (*cSharpGame).renewsExpiredLogin,
 			"a forgotten guest logs in again":       (*cSharpGame).replacesForgottenLogin,
 			"a disabled login replaces no guest":    (*cSharpGame).stopsWhenDisabled,
+			"a guest waits for its login method":    (*cSharpGame).waitsForLoginMethod,
+			"a majority can reject a guest":         (*cSharpGame).replacesLoginWithANodeDown,
 			"another cluster ends no session":       (*cSharpGame).passesAnotherCluster,
 			"a banned guest stops trying":           (*cSharpGame).stopsWhenBanned,
 		} {
@@ -216,6 +218,11 @@ func (g *cSharpGame) logsInWithIDToken() {
 // openExpiredGuest starts a player whose first token has expired, as after a phone's sleep. A stand-in answers the logins and the
 // renewal, and any later login is the user "stranger". The first node is one that has none of these routes.
 func (g *cSharpGame) openExpiredGuest(renewalStatus int, renewal string) {
+	g.openExpiredGuestAfter(http.StatusNotFound, `{"code": "not_found"}`, renewalStatus, renewal)
+}
+
+// openExpiredGuestAfter is openExpiredGuest with another response from the first node.
+func (g *cSharpGame) openExpiredGuestAfter(firstStatus int, first string, renewalStatus int, renewal string) {
 	expired := g.token(-time.Hour)
 	stranger, err := sdk.IssueToken(sdk.Secret(g.app.Secret), sdk.UserToken{App: g.app.ID, User: "eve", Name: "stranger", Lifetime: time.Hour})
 	harness.Check(g.t, err)
@@ -235,7 +242,7 @@ func (g *cSharpGame) openExpiredGuest(renewalStatus int, renewal string) {
 	}))
 	g.t.Cleanup(login.Close)
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, `{"code": "not_found"}`, http.StatusNotFound)
+		http.Error(w, first, firstStatus)
 	}))
 	g.t.Cleanup(old.Close)
 	g.open(g.node.Client, url.Values{"node": {old.URL, login.URL}, "renewable": {""}})
@@ -257,6 +264,42 @@ func (g *cSharpGame) renewsExpiredLogin() {
 func (g *cSharpGame) replacesForgottenLogin() {
 	g.openExpiredGuest(http.StatusUnauthorized, `{"code": "not_renewable"}`)
 	g.wantUser("stranger")
+}
+
+func (g *cSharpGame) replacesLoginWithANodeDown() {
+	g.openExpiredGuestAfter(http.StatusBadGateway, "", http.StatusUnauthorized, `{"code": "not_renewable"}`)
+	g.wantUser("stranger")
+}
+
+// The first token expires while the method is off.
+func (g *cSharpGame) waitsForLoginMethod() {
+	brief, renewed := g.token(time.Second), g.token(time.Hour)
+	var isOn atomic.Bool
+	var logins atomic.Int32
+	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case strings.HasSuffix(r.URL.Path, "/login/anonymous"):
+			logins.Add(1)
+			fmt.Fprintf(w, `{"token": %q}`, brief)
+		case !strings.HasSuffix(r.URL.Path, "/renew"):
+			http.NotFound(w, r)
+		case isOn.Load():
+			fmt.Fprintf(w, `{"token": %q}`, renewed)
+		default:
+			http.Error(w, `{"code": "login_disabled"}`, http.StatusNotFound)
+		}
+	}))
+	defer login.Close()
+	g.open(g.node.Client, url.Values{"node": {login.URL}, "renewable": {""}})
+	g.await("connected")
+	g.await("failed") // the token has expired
+	g.await("failed") // the renewal has failed
+
+	isOn.Store(true)
+	g.await("connected")
+	if got := logins.Load(); got != 1 {
+		g.t.Errorf("the guest has logged in %d times, want once", got)
+	}
 }
 
 func (g *cSharpGame) passesAnotherCluster() {

@@ -57,7 +57,8 @@ namespace Trunkline
             }
             catch (LoginException error) when (error.Code == "login_disabled")
             {
-                return Fail(new CloseReason(CloseReason.BadToken, error.Message));
+                // A client that has joined waits for its login method to return.
+                lock (session.Lock) return Fail(new CloseReason(session.HasJoined ? CloseReason.Broken : CloseReason.BadToken, error.Message));
             }
             catch (Exception error) // GetToken may throw anything
             {

@@ -83,7 +83,8 @@ namespace Trunkline
         private async Task<string> PostAsync(string path, string body, string? token, CancellationToken cancel)
         {
             LoginException? failure = null;
-            LoginException? rejection = null; // counts only if every node agrees, because a node may belong to another cluster
+            LoginException? rejection = null; // one node cannot decide, because it may belong to another cluster
+            var votes = 0;
             foreach (var node in Nodes)
             {
                 try
@@ -93,6 +94,7 @@ namespace Trunkline
                 catch (LoginException error) when (error.Code == "not_renewable")
                 {
                     rejection = error;
+                    votes++;
                 }
                 catch (LoginException error) when (error.Code is "not_found" or "app_not_found")
                 {
@@ -103,6 +105,7 @@ namespace Trunkline
                     failure = error;
                 }
             }
+            if (votes > Nodes.Length / 2) throw rejection!;
             throw failure ?? rejection!;
         }
 

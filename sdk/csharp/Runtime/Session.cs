@@ -53,7 +53,7 @@ namespace Trunkline
 
         public CancellationToken Ended => ending.Token;
 
-        private bool HasJoined => state.Id != null;
+        public bool HasJoined => state.Id != null;
 
         public ulong Send(byte[] data)
         {

@@ -37,7 +37,7 @@ export function warnUnknown(name, options, known) {
 /**
  * Posts to the first reachable node. While a node is silent, the next one gets the request too. A request with an idempotency key
  * waits instead, because only one node knows that key. A node that knows neither the app nor the token may belong to another cluster,
- * so its rejection counts only if every node agrees.
+ * so its rejection counts only if every node agrees, or if a majority rejects the token.
  * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}
@@ -45,6 +45,7 @@ export function warnUnknown(name, options, known) {
 export async function post({ nodes, app }, path, time, body, headers) {
   let failure, rejection;
   const untried = new Set(await inOrder(nodes));
+  let votesLeft = untried.size / 2;
   /** @param {string} node */
   const send = async (node) => {
     const url = `${node}/${String(app).toLowerCase()}/${path}`;
@@ -62,8 +63,10 @@ export async function post({ nodes, app }, path, time, body, headers) {
   let isFinal = false;
   /** @param {any} error */
   const note = (error) => {
-    if (error.code === "not_renewable") rejection = error;
-    else if (error.code === "not_found" || error.code === "app_not_found") rejection ??= error;
+    if (error.code === "not_renewable") {
+      rejection = error;
+      votesLeft--;
+    } else if (error.code === "not_found" || error.code === "app_not_found") rejection ??= error;
     else if (!isFinal) {
       failure = error;
       isFinal = error.code && error.status < 500; // only a node's own rejection holds for all nodes
@@ -75,7 +78,7 @@ export async function post({ nodes, app }, path, time, body, headers) {
       return (await staggered([...untried].slice(0, headers?.["Idempotency-Key"] ? 1 : Infinity), (node) => send(node).catch(note)))[0];
     } catch { /* noted */ }
   }
-  throw failure ?? rejection;
+  throw votesLeft < 0 && !isFinal ? rejection : failure ?? rejection;
 }
 
 /**

@@ -278,7 +278,7 @@ export class Room {
       this.#lastNode = nodes[first];
       this.#tries++;
       const then = await this.#connect([...nodes.slice(first), ...nodes.slice(0, first)]).catch((error) => // a token function may throw any value
-        this.#handleEnd({ code: codeOfError(error), reason: error?.message ?? "Cannot get a token: " + error }));
+        this.#handleEnd({ code: codeOfError(error, this.#joined), reason: error?.message ?? "Cannot get a token: " + error }));
       if (Date.now() - this.#since > STABLE) this.#tries = 0;
       this.#since = Infinity;
       step = then === "now" ? 0 : 1;

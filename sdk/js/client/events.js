@@ -75,9 +75,10 @@ export const codeOfStatus = (status) => status === 401 ? 4002 : status === 429 |
 /**
  * Maps the failure of a login or a token function to a close code.
  * @param {any} error
+ * @param {boolean} hasJoined a client that has joined waits for its login method to return
  */
-export function codeOfError(error) {
+export function codeOfError(error, hasJoined) {
   if (error?.code === "banned") return 4403;
-  if (error?.code === "login_disabled") return 4002;
+  if (error?.code === "login_disabled" && !hasJoined) return 4002;
   return codeOfStatus(error?.status);
 }

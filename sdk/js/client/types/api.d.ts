@@ -33,7 +33,7 @@ export declare function warnUnknown(name: string, options: object, known: string
 /**
  * Posts to the first reachable node. While a node is silent, the next one gets the request too. A request with an idempotency key
  * waits instead, because only one node knows that key. A node that knows neither the app nor the token may belong to another cluster,
- * so its rejection counts only if every node agrees.
+ * so its rejection counts only if every node agrees, or if a majority rejects the token.
  * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}

@@ -91,5 +91,6 @@ export declare const codeOfStatus: (status: number) => 1006 | 1013 | 4002;
 /**
  * Maps the failure of a login or a token function to a close code.
  * @param {any} error
+ * @param {boolean} hasJoined a client that has joined waits for its login method to return
  */
-export declare function codeOfError(error: any): 1006 | 1013 | 4002 | 4403;
+export declare function codeOfError(error: any, hasJoined: boolean): 1006 | 1013 | 4002 | 4403;

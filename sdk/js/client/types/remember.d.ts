@@ -31,7 +31,7 @@ export declare const userOf: (token: string) => string;
 export declare const newUser: ({ nickname, remember, ...app }: App & Guest) => Promise<string>;
 /**
  * Returns the remembered user's token, and saves any new one. It renews the token after each page load (the cluster may no longer accept
- * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or every node rejects the
+ * it), after half its lifetime, for a new nickname, and if it is `old`. It creates a user if none is saved, or most nodes reject the
  * token. After a temporary failure it returns the saved token, but throws if that token has expired or is `old`. While the login method is
  * off, it throws and keeps the user.
  * @param {App & Guest} options

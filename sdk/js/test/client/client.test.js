@@ -211,17 +211,22 @@ test("a rejoin ends once every node has rejected it, or one has rejected an expi
   }
 });
 
-test("a guest whose login method is turned off does not come back as someone else", async (t) => {
-  let response = Response.json({ token: "t" });
-  t.mock.method(globalThis, "fetch", async () => response);
-  const { room, first, events } = join(t, { token: undefined });
-  const socket = await first;
-  await socket.join();
+const loginDisabled = () => Response.json({ code: "login_disabled", message: "List the method" }, { status: 404 });
 
-  response = Response.json({ code: "login_disabled", message: "List the method" }, { status: 404 });
-  socket.end(4401);
-  await until(() => room.status === "closed");
-  assert.equal(events.at(-1)[2].reason, "List the method");
+test("a first join fails while the login method is off", async (t) => {
+  t.mock.method(globalThis, "fetch", async () => loginDisabled());
+  const room = connect({ nodes: "http://one", app: APP, room: "lobby", WebSocket: new FakeNode().WebSocket });
+  await assert.rejects(room.ready, { code: 4002, message: "List the method" });
+});
+
+test("a guest who has joined resumes with the same token once the login method is back on", async (t) => {
+  let logins = 0;
+  t.mock.method(globalThis, "fetch", async () => Response.json({ token: "guest " + ++logins }));
+  const { room, nextSocket } = await disconnected(t, { token: undefined });
+  await (await nextSocket()).refuse(1013, "The token's login method is off");
+
+  const { token } = await (await nextSocket()).join();
+  assert.deepEqual([text(token), room.status], ["guest 1", "connected"]);
 });
 
 test("a final code closes the client with its reason", async (t) => {

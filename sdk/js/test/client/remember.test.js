@@ -142,6 +142,22 @@ test("only a refusal of the login creates a new user", async (t) => {
   }
 });
 
+test("a majority of the nodes can reject a login while another is down", async (t) => {
+  const nodes = ["http://one", "http://two", "http://three"], unknown = () => refuse(401, "not_renewable");
+  const cases = { // the responses of the three nodes, and the outcome
+    "a majority": [unknown, offline, unknown, "user2"],
+    "a minority": [unknown, offline, offline, "user1"],
+    "a cluster without the app has no vote": [unknown, offline, () => refuse(404, "app_not_found"), "user1"],
+    "the last node knows the token": [unknown, unknown, () => {}, "user1"],
+    "the last node has the method off": [unknown, unknown, () => refuse(404, "login_disabled"), "login_disabled"],
+  };
+  for (const [name, row] of Object.entries(cases)) {
+    fakeCluster(t).renew = (url) => row[nodes.indexOf(new URL(url).origin)]();
+    await userIn(await newPage(), { nodes });
+    assert.equal(await userIn(await newPage(), { nodes }).catch((error) => error.code), row[3], name);
+  }
+});
+
 test("a guest is the same user again once the login method is back on", async (t) => {
   const cluster = fakeCluster(t);
   await userIn(await newPage());

@@ -153,8 +153,11 @@ for (const remember of [false, true]) {
 
     api.failure = [404, "login_disabled"];
     again.end(4401);
-    await until(() => room.status === "closed");
-    assert.deepEqual([node.sockets.length, game.user], [3, "guest1"]);
+    const callsBefore = fetch.mock.callCount();
+    await until(() => fetch.mock.callCount() > callsBefore + 1);
+    assert.deepEqual([node.sockets.length, room.status === "closed"], [3, false]);
+    api.failure = undefined;
+    assert.deepEqual([userOf((await accept(node, 3)).token), game.user], ["guest1", "guest1"]);
   });
 }
 
