@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,7 @@ type releases struct {
 	live         string
 	serial       int
 	hasDiverged  bool // the checkout does not descend from the live release's commit
+	adoptsStore  bool // the caller gives the app the release's store afterward
 }
 
 func newReleases(f *fleet, cfg Config) *releases {
@@ -279,6 +281,9 @@ func (r *releases) handOver(name string, mayRetry bool) (keep []string, err erro
 	}
 	isInUse := func(b admin.Backend) bool { return !b.Draining || b.Rooms > 0 || b.Standby } // a standby may be needed for stored rooms
 	if r.force || name == r.live && !slices.ContainsFunc(others, isInUse) {
+		if err := r.checkStores(own); err != nil {
+			return nil, err
+		}
 		return nil, r.open(own)
 	}
 
@@ -313,6 +318,18 @@ func (r *releases) handOver(name string, mayRetry bool) (keep []string, err erro
 		}
 	}
 	return keep, nil
+}
+
+// checkStores fails if a backend gets no room because of its store. The backend keeps running, so that its store can be adopted.
+func (r *releases) checkStores(backends []admin.Backend) error {
+	i := slices.IndexFunc(backends, func(b admin.Backend) bool { return b.OtherStore })
+	if i < 0 || r.adoptsStore {
+		return nil
+	}
+	b := backends[i]
+	return fmt.Errorf("backend %q gets no room, because of its store (%s), so nothing was published. Correct DATABASE_URL. "+
+		"If the change is intended, run this, and repeat the command:\n  npm run admin -- apps adopt-store %d",
+		b.BackendName, cmp.Or(b.StoreProblem, admin.StoreOther), b.ID)
 }
 
 func releaseOf(backendName string) string {

@@ -1,6 +1,12 @@
 package deploy
 
 import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,6 +60,47 @@ func TestRollbackFinishesOnAHostThatItHadSkipped(t *testing.T) {
 		f.reference = current
 		if got := newReleases(f, Config{}).hasMissedRollback(); got != want {
 			t.Errorf("with %s live on the host: got %v", live, got)
+		}
+	}
+}
+
+// fakeSession lists its backends, lets every other step succeed, and records the steps' names.
+type fakeSession struct {
+	backends  []admin.Backend
+	steps     []string
+	responses bytes.Buffer
+}
+
+func (s *fakeSession) Write(request []byte) (int, error) {
+	words := strings.Fields(strings.ReplaceAll(string(request), " =", " "))
+	s.steps = append(s.steps, words[0])
+	var result []byte
+	if slices.Contains(words, "backends") {
+		result, _ = json.Marshal(admin.BackendList{Backends: s.backends})
+	}
+	fmt.Fprintf(&s.responses, "mark 0 %d\n%s", len(result), result)
+	return len(request), nil
+}
+
+func (*fakeSession) Close() error { return nil }
+
+func TestReleaseThatGetsNoRoomIsNotPublished(t *testing.T) {
+	const live, next = "20270101-000000", "20270102-000000"
+	for _, c := range []struct {
+		release           string
+		force, isRejected bool
+	}{{next, true, true}, {next, true, false}, {live, false, true}, {live, false, false}} {
+		session := &fakeSession{backends: []admin.Backend{{ID: 7, BackendName: c.release + "-fra-1", OtherStore: c.isRejected}}}
+		h := hostAt("192.0.2.1", "")
+		h.nodeID, h.live = "fra-1", live
+		h.shell = &shell{in: session, out: bufio.NewReader(&session.responses), mark: "mark"}
+		f := fleetOf(h)
+		f.reference, f.say = h, t.Logf
+
+		err := newReleases(f, Config{Force: c.force}).switchTo(c.release)
+		namesFix := err != nil && strings.Contains(err.Error(), "adopt-store 7")
+		if namesFix != c.isRejected || slices.Contains(session.steps, "publish") == c.isRejected {
+			t.Errorf("%+v: got %v after the steps %q", c, err, session.steps)
 		}
 	}
 }

@@ -275,6 +275,7 @@ func (r *restoration) start(wanted map[*host]envFile) error {
 		return err
 	}
 	r.releases.source, r.releases.live = nil, "" // the present release must not touch the restored rooms
+	r.releases.adoptsStore = true
 	if err := r.releases.release(r.build, wanted); err != nil {
 		return err
 	}

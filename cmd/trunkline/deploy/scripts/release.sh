@@ -84,7 +84,7 @@ start_backend() {
 }
 
 # keeps_running RELEASE watches a host's first release, and one with new variables. A backend finds out only after it has connected
-# that another cluster uses its database, and then exits.
+# that another cluster uses its database. It then gets no room, or exits if its SDK is 0.8.0.
 keeps_running() {
   [ ! -e /opt/game/serial ] || [ -e "/etc/game/$1.env" ] || return 0
   before=$(for_services "$1" systemctl show --value -p MainPID)
