@@ -328,6 +328,18 @@ func TestARolloutRefusesIfRoomsWouldLoseTheirState(t *testing.T) {
 	})
 }
 
+func TestARolloutIgnoresAnOldBackendThatGetsNoRoom(t *testing.T) {
+	inGo(t, startRolloutCluster(t), "a failed release's store", func(g *game) {
+		g.attach(release{Name: "old"})
+		g.join("room 1", "")
+		g.attach(release{Name: "misconfigured", Store: g.t.TempDir()})
+		g.attach(release{Name: "new"})
+		_, err := g.rollOut(g.t.Context(), nil)
+		harness.Check(g.t, err)
+		g.expectBackend(g.players[0], "new")
+	})
+}
+
 func TestAnInterruptedRolloutLeavesAWorkingGame(t *testing.T) {
 	nodes := startRolloutCluster(t)
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {

@@ -41,7 +41,10 @@ func findFleet(ctx context.Context, c *cluster, cfg Config) (*fleet, error) {
 		return nil, err
 	}
 	c.app = f.new[0].App
-	f.old = slices.DeleteFunc(all, func(b admin.Backend) bool { return b.App != c.app || hasID(f.new, b.ID) })
+	f.old = slices.DeleteFunc(all, func(b admin.Backend) bool {
+		isBystander := b.OtherStore && b.Rooms == 0 // it can neither give nor take a room
+		return b.App != c.app || hasID(f.new, b.ID) || isBystander
+	})
 
 	if err := f.askAbilities(ctx, c); err != nil {
 		return nil, err
