@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/protocol/storemarks"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -41,6 +42,10 @@ func newNodeLink(node Node) *nodeLink {
 		attachmentKey: attachmentKey{node.Cluster(), node.Backend(), node.Supports(wire.MoreStoreTerms)},
 		node:          node, responses: make(chan tunnel.StoreTerms, 4), replaced: make(chan struct{}),
 	}
+}
+
+func (l *nodeLink) presence() storemarks.Presence {
+	return storemarks.Presence{Incarnation: l.cluster, Backend: l.backend}
 }
 
 // report tells the node a verdict, and returns terms that are newer than the call. With a node that has no terms, the backend respects the

@@ -43,7 +43,7 @@ type Ownership struct {
 	link     *nodeLink  // the newest tunnel, or nil
 	verdict  verdict
 	hint     wire.StoreHint
-	presence storemarks.Presence // zero before the first raise
+	presence storemarks.Presence // zero before the store is first accepted
 
 	turn       chan struct{} // its holder owns the fields below
 	reported   *nodeLink     // the tunnel whose node has the verdict
@@ -242,6 +242,12 @@ func (o *Ownership) examine(ctx context.Context, terms wire.StoreTerms, link *no
 	if err := o.confirmID(ctx); err != nil {
 		return verdict{}, nil, err
 	}
+	if former := o.currentPresence(); !link.hasTerms && former != (storemarks.Presence{}) && former != link.presence() {
+		// Without terms nobody tidies up, and after a recovery the file would look like another cluster's.
+		if err := former.Remove(ctx, o.bucket); err != nil {
+			return verdict{}, nil, err
+		}
+	}
 	mark, err := storemarks.ReadOwned(ctx, o.bucket, terms)
 	if err != nil {
 		return verdict{}, nil, err
@@ -255,6 +261,8 @@ func (o *Ownership) examine(ctx context.Context, terms wire.StoreTerms, link *no
 		next.Generation += adoptionLead
 	case !mark.Admits(terms):
 		return verdict{fault: wire.StoreForeign, owner: mark.Incarnation}, nil, nil
+	case !link.hasTerms:
+		return verdict{}, nil, o.writePresence(ctx, link, nil)
 	case terms.IsDevelopment:
 		return verdict{}, nil, nil
 	case o.isOther(terms):
@@ -281,12 +289,15 @@ func (o *Ownership) raise(ctx context.Context, next storemarks.Mark, terms wire.
 		return verdict{}, nil, nil
 	}
 
-	presence := storemarks.Presence{Incarnation: link.cluster, Backend: link.backend}
-	o.mu.Lock()
-	o.presence = presence
-	o.mu.Unlock()
 	// Only the write has shown its mark to be durable. A later one may still be on its way to a standby.
-	return verdict{generation: next.Generation}, files, presence.Write(ctx, o.bucket, files)
+	return verdict{generation: next.Generation}, files, o.writePresence(ctx, link, files)
+}
+
+func (o *Ownership) writePresence(ctx context.Context, link *nodeLink, files storemarks.Files) error {
+	o.mu.Lock()
+	o.presence = link.presence()
+	o.mu.Unlock()
+	return link.presence().Write(ctx, o.bucket, files)
 }
 
 // confirmID prevents a verdict on the empty directory below a lost mount, and a mark in a store that a copy has closed.
@@ -322,6 +333,8 @@ func (o *Ownership) decide(link *nodeLink, v verdict) {
 	case problem == former.problem():
 	case problem == "":
 		o.log.Info("the cluster has adopted this backend's store")
+	case !link.hasTerms:
+		o.log.Error(Rejection(problem, link.backend) + " after you upgrade the nodes")
 	default:
 		o.log.Error(Rejection(problem, link.backend))
 	}

@@ -24,16 +24,17 @@ type fakeCluster struct {
 	terms   wire.StoreTerms
 	fault   wire.StoreFault
 	backend *Ownership
+	isOld   bool // its nodes have no terms
 }
 
 func newFakeCluster(id, incarnation byte) *fakeCluster {
 	return &fakeCluster{terms: wire.StoreTerms{Cluster: wire.ClusterID{id}, Incarnation: wire.Incarnation{incarnation}, ClusterGeneration: uint32(incarnation)}}
 }
 
-func (c *fakeCluster) Cluster() wire.Incarnation     { return c.terms.Incarnation }
-func (*fakeCluster) Backend() wire.BackendID         { return 1 }
-func (*fakeCluster) Supports(wire.MoreFeatures) bool { return true }
-func (*fakeCluster) Flush()                          {}
+func (c *fakeCluster) Cluster() wire.Incarnation       { return c.terms.Incarnation }
+func (*fakeCluster) Backend() wire.BackendID           { return 1 }
+func (c *fakeCluster) Supports(wire.MoreFeatures) bool { return !c.isOld }
+func (*fakeCluster) Flush()                            {}
 
 func (c *fakeCluster) SendNotice(n tunnel.Notice) {
 	report := n.(tunnel.StoreReport)
@@ -84,6 +85,22 @@ func TestForeignStoreGetsNoWrite(t *testing.T) {
 
 		testenv.Check(t, dir.Create(t.Context(), "store", "cluster-0000000099", []byte("corrupt")))
 		restored.runBackend(t, dir, wire.StoreForeign, nil)
+	})
+}
+
+// Proves rule 39.6.
+func TestBackendOnAnOlderNodeKeepsOtherClustersOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := store.Dir(t.TempDir())
+		original, recovered := newFakeCluster(1, 1), newFakeCluster(1, 2)
+		original.isOld, recovered.isOld = true, true
+		original.runBackend(t, dir, wire.StoreSound, func() {
+			newFakeCluster(9, 9).runBackend(t, dir, wire.StoreForeign, nil)
+			original.backend.Attach(recovered)
+			synctest.Wait()
+			newFakeCluster(9, 9).runBackend(t, dir, wire.StoreForeign, nil)
+		})
+		newFakeCluster(9, 9).runBackend(t, dir, wire.StoreSound, nil)
 	})
 }
 

@@ -178,6 +178,10 @@ export class StoreOwnership {
   /** Judges the store, and raises its generation if it is the app's. @param {StoreTerms} terms @param {NodeLink} link @returns {Promise<Verdict>} */
   async #examine(terms, link) {
     await this.#confirmID();
+    if (!link.hasTerms && this.#presence && this.#presence !== presenceFile(link.cluster, link.backend)) {
+      // Without terms nobody tidies up, and after a recovery the file would look like another cluster's.
+      await this.#bucket.delete(ID_FOLDER, this.#presence);
+    }
     const mark = await readOwnedMark(this.#bucket, terms);
     this.#setHint(mark);
 
@@ -185,6 +189,7 @@ export class StoreOwnership {
     const wasCleanedUp = !mark.generation && Boolean(this.#verdict.generation);
     if (terms.adopt) return this.#raise(next + ADOPTION_LEAD, terms, link);
     if (!admits(mark.owner, terms)) return { fault: FOREIGN, problem: `${this.#name} belongs to another cluster, ${mark.owner.incarnation.slice(0, 12)}` };
+    if (!link.hasTerms) await this.#writePresence(link, []);
     if (terms.isDevelopment) return { fault: SOUND };
     if (this.#isOther(terms)) return { fault: SOUND, problem: `${this.#name} is not the app's store` };
     if (mark.generation < terms.generation && !wasCleanedUp) return { fault: OUTDATED, problem: `${this.#name} is an outdated copy of the app's store` };
@@ -200,10 +205,15 @@ export class StoreOwnership {
     this.#setHint(mark);
     if (terms.isDevelopment) return { fault: SOUND };
 
-    this.#presence = presenceFile(link.cluster, link.backend);
-    if (!mark.files.includes(this.#presence)) await writePresence(this.#bucket, this.#presence);
+    await this.#writePresence(link, mark.files);
     // Only the write has shown its mark to be durable. A later one may still be on its way to a standby.
     return { fault: SOUND, generation, files: mark.files };
+  }
+
+  /** @param {NodeLink} link @param {string[]} files a recent listing */
+  async #writePresence(link, files) {
+    this.#presence = presenceFile(link.cluster, link.backend);
+    if (!files.includes(this.#presence)) await writePresence(this.#bucket, this.#presence);
   }
 
   /** Prevents a verdict on the empty directory below a lost mount, and a mark in a store that a copy has closed. */
@@ -239,8 +249,9 @@ export async function warnIfAppHasStore(link, log) {
 }
 
 /** @param {string} problem @param {NodeLink} link */
-function rejection(problem, { backend }) {
-  return `trunkline: this backend gets no room, because ${problem}. Correct its store. If the change is intended, run \`trunkline apps adopt-store ${backend}\``;
+function rejection(problem, { backend, hasTerms }) {
+  const command = `\`trunkline apps adopt-store ${backend}\`${hasTerms ? "" : " after you upgrade the nodes"}`;
+  return `trunkline: this backend gets no room, because ${problem}. Correct its store. If the change is intended, run ${command}`;
 }
 
 /** @param {Bucket} bucket @returns {Bucket} */

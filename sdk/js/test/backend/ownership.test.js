@@ -161,10 +161,28 @@ test("a store without a mark belongs to the cluster whose backend of 0.8.0 uses 
 test("neither a development cluster, an older node nor an app with another store marks a store", async (t) => {
   for (const kind of [{ isDevelopment: true }, { hasTerms: false }, { store: 8 }]) {
     const files = newStore(), backend = await start(t, files, new Cluster("a", kind));
-    assert.deepEqual(files, newStore());
+    const presences = "hasTerms" in kind ? [`running-${"a".repeat(32)}-${hex(1, 16)}`] : [];
+    assert.deepEqual([...files.keys()], ["id", ...presences]);
     assert.equal(backend.lines.some((line) => /not the app's store.*adopt-store/.test(line)), "store" in kind);
     assert.equal(await backend.commit(), true);
+    await backend.stop();
+    assert.deepEqual(named(files, "running-"), []);
   }
+});
+
+// Proves rule 39.6.
+test("a backend on an older node keeps other clusters out, also after its own was recovered", async (t) => {
+  const files = newStore(), backend = await start(t, files, new Cluster("a", { hasTerms: false }));
+  for (const kind of [{}, { isDevelopment: true }, { hasTerms: false }]) {
+    const intruder = await start(t, files, new Cluster("b", kind));
+    assert.equal(await intruder.commit(), false);
+    await intruder.stop();
+  }
+
+  backend.ownership.attach(new Cluster("c", { hasTerms: false }).connect());
+  await pass(100);
+  assert.equal(await backend.commit(), true);
+  assert.deepEqual(named(files, "running-"), [`running-${"c".repeat(32)}-${hex(1, 16)}`]);
 });
 
 // Proves rule 39.1.
