@@ -16,7 +16,7 @@ type StoreProblem string
 // These are the values of a StoreProblem.
 const (
 	StoreOther    StoreProblem = "other-store"    // the backend has no store, or not its app's
-	StoreForeign  StoreProblem = "foreign-store"  // the store belongs to another cluster
+	StoreForeign  StoreProblem = "foreign-store"  // the store belongs to another cluster or app
 	StoreOutdated StoreProblem = "outdated-store" // the store is an old copy of the app's
 )
 

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"crypto/sha256"
+	"slices"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -96,7 +97,7 @@ func (t *Table) StoreTerms(app wire.AppID) wire.StoreTerms {
 	defer done()
 
 	// The MAC key is the only random value that a restore and a recovery keep.
-	id := sha256.Sum256(append([]byte("trunkline cluster ID\x00"), c.macKey[:]...))
+	id := sha256.Sum256(slices.Concat([]byte("trunkline cluster ID\x00"), c.macKey[:], app[:]))
 	terms := wire.StoreTerms{
 		Cluster: wire.ClusterID(id[:]), Incarnation: c.cluster.Incarnation, ClusterGeneration: c.cluster.Generation,
 		Horizon: wire.BackendID(c.index),

@@ -20,7 +20,7 @@ type StoreFault uint8
 const (
 	StoreSound     StoreFault = iota
 	StoreUnchecked            // the backend has yet to read the store's mark; as a report, it changes nothing
-	StoreForeign              // the store belongs to another cluster
+	StoreForeign              // the store belongs to another cluster or app
 	StoreOutdated             // the store's generation is below the table's
 )
 
@@ -34,7 +34,7 @@ type StoreHint struct {
 // Prefix returns the incarnation's first four bytes.
 func (i Incarnation) Prefix() uint32 { return binary.BigEndian.Uint32(i[:]) }
 
-// ClusterID identifies a cluster through all its incarnations.
+// ClusterID identifies a cluster through all its incarnations. Each app gets its own, so that apps cannot share a store.
 type ClusterID [16]byte
 
 // MaxLiveBackends is the most IDs in StoreTerms.Live that fit into a frame.

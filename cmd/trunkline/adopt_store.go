@@ -30,7 +30,7 @@ func explainStoreProblem(b admin.Backend) string {
 	problem := "it lacks its app's store"
 	switch b.StoreProblem {
 	case admin.StoreForeign:
-		problem = "its store belongs to another cluster"
+		problem = "its store belongs to another cluster or app"
 	case admin.StoreOutdated:
 		problem = "its store is an outdated copy"
 	}

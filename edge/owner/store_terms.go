@@ -30,7 +30,7 @@ func isUnchecked(e *env.Env, app wire.AppID, reg *tunnel.Registration) bool {
 		return false
 	}
 	hint, terms := reg.StoreHint, e.Table.StoreTerms(app)
-	mayBeForeign := hint.Owner != 0 && hint.Owner != terms.Incarnation.Prefix()
+	mayBeForeign := hint.Owner != 0 && (hint.Owner != terms.Incarnation.Prefix() || terms.Store == 0) // a hint does not name the app
 	mayBeOutdated := reg.Store == terms.Store && hint.Generation < terms.Generation
 	return mayBeForeign || mayBeOutdated
 }
@@ -75,7 +75,7 @@ func (s *storeTerms) record(fault wire.StoreFault) (mustAdopt bool) {
 	switch {
 	case fault == s.fault:
 	case fault == wire.StoreForeign:
-		s.conn.logger().Warn("a backend's store belongs to another cluster, so it gets no room; correct its store, or run 'trunkline apps adopt-store'")
+		s.conn.logger().Warn("a backend's store belongs to another cluster or app, so it gets no room; correct its store, or run 'trunkline apps adopt-store'")
 	case fault == wire.StoreOutdated:
 		s.conn.logger().Warn("a backend's store is an outdated copy, so it gets no room; correct its store, or run 'trunkline apps adopt-store'")
 	}

@@ -102,6 +102,19 @@ func TestSecondClusterChangesNothingInAStore(t *testing.T) {
 }
 
 // Proves rule 39.6.
+func TestSecondAppOfAClusterChangesNothingInAStore(t *testing.T) {
+	testOwnership(t, func(production *counterApp, _ func()) {
+		staging := &counterApp{t: production.t, node: production.node, app: harness.NewApp("staging")}
+		stop := staging.start("intruder", store.Dir(production.dir))
+		staging.expectRejected("intruder", admin.StoreForeign)
+		stop()
+		staging.start("corrected", store.Dir(harness.MemoryDir(staging.t)))
+		staging.expectPost("lobby", "200 1")
+		production.expectPost("lobby", "200 2")
+	})
+}
+
+// Proves rule 39.6.
 func TestAdoptionTakesAStoreFromItsFormerCluster(t *testing.T) {
 	testOwnership(t, func(former *counterApp, _ func()) {
 		time.Sleep(time.Minute) // a cluster's generation counts minutes

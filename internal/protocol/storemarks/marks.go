@@ -49,8 +49,11 @@ func OwnerOf(terms wire.StoreTerms) Owner {
 
 // Admits reports whether a cluster may use the store: it has no owner, or the cluster is the owner or was restored or recovered from it.
 func (o Owner) Admits(terms wire.StoreTerms) bool {
+	if terms.Cluster == (wire.ClusterID{}) { // an older node tells only its incarnation
+		return o == Owner{} || o.Incarnation == terms.Incarnation
+	}
 	isSuccessor := o.Cluster == terms.Cluster && o.ClusterGeneration <= terms.ClusterGeneration
-	return o == Owner{} || o.Incarnation == terms.Incarnation || isSuccessor
+	return o == Owner{} || isSuccessor
 }
 
 // Short abbreviates an incarnation as 'trunkline status' does.

@@ -329,8 +329,8 @@ func (o *Ownership) decide(link *nodeLink, v verdict) {
 		o.monitor.hold.release()
 	}
 
-	switch problem := v.problem(); {
-	case problem == former.problem():
+	switch problem := v.problem(link.cluster); {
+	case problem == former.problem(link.cluster):
 	case problem == "":
 		o.log.Info("the cluster has adopted this backend's store")
 	case !link.hasTerms:
@@ -340,8 +340,10 @@ func (o *Ownership) decide(link *nodeLink, v verdict) {
 	}
 }
 
-func (v verdict) problem() string {
+func (v verdict) problem(cluster wire.Incarnation) string {
 	switch {
+	case v.fault == wire.StoreForeign && v.owner == cluster:
+		return "its store belongs to another app"
 	case v.fault == wire.StoreForeign:
 		return "its store belongs to another cluster, " + storemarks.Short(v.owner)
 	case v.fault == wire.StoreOutdated:

@@ -188,7 +188,10 @@ export class StoreOwnership {
     const next = Math.max(mark.generation, terms.generation) + 1;
     const wasCleanedUp = !mark.generation && Boolean(this.#verdict.generation);
     if (terms.adopt) return this.#raise(next + ADOPTION_LEAD, terms, link);
-    if (!admits(mark.owner, terms)) return { fault: FOREIGN, problem: `${this.#name} belongs to another cluster, ${mark.owner.incarnation.slice(0, 12)}` };
+    if (!admits(mark.owner, terms)) {
+      const owner = mark.owner.incarnation === terms.incarnation ? "app" : `cluster, ${mark.owner.incarnation.slice(0, 12)}`;
+      return { fault: FOREIGN, problem: `${this.#name} belongs to another ${owner}` };
+    }
     if (!link.hasTerms) await this.#writePresence(link, []);
     if (terms.isDevelopment) return { fault: SOUND };
     if (this.#isOther(terms)) return { fault: SOUND, problem: `${this.#name} is not the app's store` };
@@ -201,7 +204,8 @@ export class StoreOwnership {
     const owner = ownerOf(terms);
     await writeMark(this.#bucket, this.#storeID, { generation, owner });
     const mark = await readMark(this.#bucket);
-    if (mark.owner.incarnation !== owner.incarnation || mark.generation < generation) throw new Error("another cluster has marked the store at the same time");
+    const isOurs = mark.owner.cluster === owner.cluster && mark.owner.incarnation === owner.incarnation;
+    if (!isOurs || mark.generation < generation) throw new Error("another cluster has marked the store at the same time");
     this.#setHint(mark);
     if (terms.isDevelopment) return { fault: SOUND };
 

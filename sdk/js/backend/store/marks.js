@@ -32,8 +32,9 @@ export function ownerOf({ isDevelopment, cluster, clusterGeneration, incarnation
  * @param {Owner} owner @param {StoreTerms} terms
  */
 export function admits(owner, terms) {
+  if (terms.cluster === NO_ID) return owner.cluster === NO_ID || owner.incarnation === terms.incarnation; // an older node tells no more
   const isSuccessor = owner.cluster === terms.cluster && owner.clusterGeneration <= terms.clusterGeneration;
-  return owner.cluster === NO_ID || owner.incarnation === terms.incarnation || isSuccessor;
+  return owner.cluster === NO_ID || isSuccessor;
 }
 
 /** Returns a store's newest mark, and the listing in which it was found. @param {Bucket} bucket @returns {Promise<Mark & { files: string[] }>} */

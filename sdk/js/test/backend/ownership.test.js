@@ -137,6 +137,16 @@ test("another cluster changes nothing in a store until it adopts it", async (t) 
 });
 
 // Proves rule 39.6.
+test("another app of the same cluster changes nothing in a store", async (t) => {
+  const files = newStore();
+  await start(t, files, new Cluster("a"));
+  const intruder = await start(t, files, new Cluster("a", { id: "b".repeat(32), store: 0 }));
+  assert.equal(await intruder.commit(), false);
+  assert.match(intruder.lines.join(), /belongs to another app.*adopt-store 1/);
+  assert.equal(await (await start(t, files, new Cluster("a", { hasTerms: false }))).commit(), true);
+});
+
+// Proves rule 39.6.
 test("a restored cluster takes its store from the one that it replaces", async (t) => {
   const files = newStore(), original = new Cluster("a");
   const left = await start(t, files, original);
