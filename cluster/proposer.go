@@ -51,6 +51,8 @@ type Proposer struct {
 	requests requestWindow
 	left     atomic.Bool // set when Node.Leave has succeeded
 
+	guestAppsDidNotFit atomic.Bool // set when RecordGuestApps has found the records full
+
 	unreadable sync.Map // names of the records that were logged as unreadable
 
 	stats metrics.Proposer
