@@ -15,6 +15,8 @@ var ownershipMutants = []mutant{
 	{"an outdated store is rejected", goOwnership, "mark.Generation < terms.Generation &&", "false &&", "sdk/internal/commit", "OutdatedStore"},
 	{"rooms wait for the verdict", goOwnership, "\tif v.isRejected() {", "\tif false {", "sdk/internal/commit", "ForeignStore"},
 	{"a commit raises the generation", goOwnership, "o.monitor.hasCommitted.Load()", "false", "sdk/internal/commit", "OutdatedStore"},
+	{"a development backend looks at its store again", goOwnership, "link.hasTerms && time.Since", "v.generation != 0 && time.Since", "sdk/internal/commit", "DevelopmentBackend"},
+	{"a lost mount gets no mark", goOwnership, "o.confirmID(ctx); err != nil", "o.confirmID(ctx); false", "sdk/internal/commit", "NoMarkIsWritten"},
 	{"the newest mark decides a race", goOwnership, "mark.Owner != next.Owner ||", "", "sdk/internal/commit", "TwoClustersAtOnce"},
 	{"only a later incarnation takes a store", "internal/protocol/storemarks/marks.go", " && o.ClusterGeneration <= terms.ClusterGeneration", "", "sdk/internal/commit", "ForeignStore"},
 	{"a move needs a stopped game", "cmd/trunkline/storecopy/storecopy.go", "return c.RequireUnused(ctx)", "return nil", "cmd/trunkline", "StoreInUseAlone"},

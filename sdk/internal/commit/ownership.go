@@ -150,7 +150,7 @@ func (o *Ownership) Run(ctx context.Context) {
 
 // RaiseLast makes copies from before the last commits outdated. Call it before a stopping backend closes its tunnel.
 func (o *Ownership) RaiseLast() {
-	if o.monitor.Health() != Healthy {
+	if o.monitor.Health() != Healthy || o.current().generation == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lastRaiseTime)
@@ -175,7 +175,7 @@ func (o *Ownership) currentPresence() storemarks.Presence {
 	return o.presence
 }
 
-// step raises the generation if rooms have committed and the last raise is at least minAge old, and does whatever else is due.
+// step examines the store again if rooms have committed and the last look is at least minAge old, and does whatever else is due.
 func (o *Ownership) step(ctx context.Context, minAge time.Duration) {
 	select {
 	case o.turn <- struct{}{}:
@@ -188,7 +188,7 @@ func (o *Ownership) step(ctx context.Context, minAge time.Duration) {
 	if link == nil || !link.hasTerms && v.fault == wire.StoreOutdated { // only a node with terms knows the generation
 		return
 	}
-	if v.generation != 0 && time.Since(o.examinedAt) >= minAge && o.monitor.hasCommitted.Load() {
+	if link.hasTerms && time.Since(o.examinedAt) >= minAge && o.monitor.hasCommitted.Load() {
 		o.examined = attachmentKey{}
 	}
 	if o.examined == link.attachmentKey && o.reported == link && v.fault == wire.StoreSound && !v.isOther {

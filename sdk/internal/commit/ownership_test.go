@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -111,6 +112,49 @@ func TestOutdatedStoreGetsNoWrite(t *testing.T) {
 		cluster.runBackend(t, store.Dir(dir), wire.StoreSound, func() { testenv.Check(t, os.CopyFS(copied, os.DirFS(dir))) })
 		cluster.runBackend(t, store.Dir(copied), wire.StoreOutdated, nil)
 		cluster.runBackend(t, store.Dir(dir), wire.StoreSound, nil)
+	})
+}
+
+// commitAndWait lets a room write, and waits until the backend has looked at its store again.
+func (c *fakeCluster) commitAndWait(t *testing.T) {
+	t.Helper()
+	testenv.Check(t, c.backend.monitor.Create(t.Context(), "room-1", rand.Text(), nil))
+	time.Sleep(raiseInterval + 2*stepInterval)
+	synctest.Wait()
+}
+
+// Proves rule 39.6.
+func TestDevelopmentBackendLeavesAStoreThatAClusterHasMarked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, dev := store.Dir(t.TempDir()), newFakeCluster(9, 9)
+		dev.terms.IsDevelopment = true
+		dev.runBackend(t, dir, wire.StoreForeign, func() {
+			dev.commitAndWait(t)
+			newFakeCluster(1, 1).runBackend(t, dir, wire.StoreSound, nil)
+			dev.commitAndWait(t)
+		})
+	})
+}
+
+// Proves rule 39.5.
+func TestNoMarkIsWrittenBelowALostMount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, cluster := t.TempDir(), newFakeCluster(1, 1)
+		marks, unmounted := filepath.Join(dir, "store"), filepath.Join(t.TempDir(), "store")
+		cluster.runBackend(t, store.Dir(dir), wire.StoreSound, func() {
+			testenv.Check(t, os.Rename(marks, unmounted))
+			cluster.commitAndWait(t)
+			if files, _ := os.ReadDir(marks); len(files) > 0 {
+				t.Fatalf("the backend wrote %v below the lost mount", files)
+			}
+
+			testenv.Check(t, os.Rename(unmounted, marks))
+			time.Sleep(2 * stepInterval)
+			synctest.Wait()
+			if got := cluster.backend.Hint().Generation; got != 2 {
+				t.Errorf("the generation is %d after the mount has returned, want 2", got)
+			}
+		})
 	})
 }
 

@@ -115,14 +115,14 @@ export class StoreOwnership {
   }
 
   /**
-   * Raises the generation if rooms have committed and the last raise is old enough, and does whatever else is due. It leaves an idle
+   * Examines the store again if rooms have committed and the last look is old enough, and does whatever else is due. It leaves an idle
    * store alone, unless that gets no room.
    * @param {number} minAge in milliseconds
    */
   async #step(minAge) {
-    const link = this.#link, { fault, problem, generation } = this.#verdict;
+    const link = this.#link, { fault, problem } = this.#verdict;
     if (this.#hasLeft || !link || !link.hasTerms && fault === OUTDATED) return; // only a node with terms knows the generation
-    if (generation && performance.now() - this.#examinedAt >= minAge && this.#monitor.hasCommitted) this.#examined = "";
+    if (link.hasTerms && performance.now() - this.#examinedAt >= minAge && this.#monitor.hasCommitted) this.#examined = "";
     if (this.#examined === link.key && this.#reported === link && fault === SOUND && !problem) return;
 
     try {

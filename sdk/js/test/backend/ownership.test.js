@@ -195,6 +195,32 @@ test("a backend on an older node keeps other clusters out, also after its own wa
   assert.deepEqual(named(files, "running-"), [`running-${"c".repeat(32)}-${hex(1, 16)}`]);
 });
 
+// Proves rule 39.6.
+test("a development backend stops writing to a store that a cluster has marked", async (t) => {
+  const files = newStore(), dev = await start(t, files, new Cluster("b", { isDevelopment: true }));
+  await dev.commit();
+  await pass(65_000);
+  assert.deepEqual([await dev.commit(), named(files, "cluster-")], [true, []]);
+
+  await start(t, files, new Cluster("a"));
+  await pass(65_000);
+  assert.deepEqual([dev.fault(), await dev.commit()], [FOREIGN, false]);
+});
+
+// Proves rule 39.5.
+test("no mark is written below a lost mount", async (t) => {
+  const files = newStore(), cluster = new Cluster("a"), backend = await start(t, files, cluster);
+  await backend.commit();
+  const unmounted = new Map(files);
+  files.clear();
+  await pass(65_000);
+  assert.deepEqual([...files.keys()], []);
+
+  for (const [name, data] of unmounted) files.set(name, data);
+  await pass(3000);
+  assert.equal(cluster.generation, 2);
+});
+
 // Proves rule 39.1.
 test("a running backend stops writing to a store that its app has left", async (t) => {
   const cluster = new Cluster("a"), backend = await start(t, newStore(), cluster);
