@@ -279,11 +279,11 @@ func (r *releases) handOver(name string, mayRetry bool) (keep []string, err erro
 	if err != nil {
 		return nil, err
 	}
+	if err := r.checkStores(own); err != nil {
+		return nil, err
+	}
 	isInUse := func(b admin.Backend) bool { return !b.Draining || b.Rooms > 0 || b.Standby } // a standby may be needed for stored rooms
 	if r.force || name == r.live && !slices.ContainsFunc(others, isInUse) {
-		if err := r.checkStores(own); err != nil {
-			return nil, err
-		}
 		return nil, r.open(own)
 	}
 
@@ -328,7 +328,7 @@ func (r *releases) checkStores(backends []admin.Backend) error {
 	}
 	b := backends[i]
 	return fmt.Errorf("backend %q gets no room, because of its store (%s), so nothing was published. Correct DATABASE_URL. "+
-		"If the change is intended, run this, and repeat the command:\n  npm run admin -- apps adopt-store %d",
+		"If the change is intended, run this, and repeat the command with --force:\n  npm run admin -- apps adopt-store %d",
 		b.BackendName, cmp.Or(b.StoreProblem, admin.StoreOther), b.ID)
 }
 

@@ -89,8 +89,11 @@ func TestReleaseThatGetsNoRoomIsNotPublished(t *testing.T) {
 	for _, c := range []struct {
 		release           string
 		force, isRejected bool
-	}{{next, true, true}, {next, true, false}, {live, false, true}, {live, false, false}} {
+	}{{next, true, true}, {next, true, false}, {next, false, true}, {live, false, true}, {live, false, false}} {
 		session := &fakeSession{backends: []admin.Backend{{ID: 7, BackendName: c.release + "-fra-1", OtherStore: c.isRejected}}}
+		if c.release != live {
+			session.backends = append(session.backends, admin.Backend{ID: 6, BackendName: live + "-fra-1"})
+		}
 		h := hostAt("192.0.2.1", "")
 		h.nodeID, h.live = "fra-1", live
 		h.shell = &shell{in: session, out: bufio.NewReader(&session.responses), mark: "mark"}
@@ -101,6 +104,9 @@ func TestReleaseThatGetsNoRoomIsNotPublished(t *testing.T) {
 		namesFix := err != nil && strings.Contains(err.Error(), "adopt-store 7")
 		if namesFix != c.isRejected || slices.Contains(session.steps, "publish") == c.isRejected {
 			t.Errorf("%+v: got %v after the steps %q", c, err, session.steps)
+		}
+		if slices.Contains(session.steps, "remove_release") {
+			t.Errorf("%+v: removed the backend that adopt-store needs", c)
 		}
 	}
 }
