@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -58,6 +59,7 @@ type restoration struct {
 // savedGame describes a backup, apart from its rooms and its release.
 type savedGame struct {
 	env         envFile
+	config      nodeConfig
 	keyDigest   string
 	Incarnation string    `json:"incarnation"`
 	SavedAt     time.Time `json:"savedAt"`
@@ -167,6 +169,7 @@ func (r *restoration) unpack() error {
 	if r.saved.env.get("APP_SECRET") == "" {
 		return errors.New("its game.env has no APP_SECRET")
 	}
+	r.saved.config, _ = parseNodeConfig(facts["config"]) // an invalid one names no domain
 	return json.Unmarshal([]byte(facts["snapshot"]), &r.saved)
 }
 
@@ -176,7 +179,16 @@ func (r *restoration) checkDatabase() error {
 		return nil
 	}
 	_, err := r.inUserDatabase("check_database", r.aside, r.fleet.cluster().Incarnation)
+	if err != nil && r.hasBackupsDomain() { // lost hosts leave their presences in the store
+		_, err = r.inUserDatabase("check_database", r.aside, r.saved.Incarnation)
+	}
 	return err
+}
+
+// hasBackupsDomain reports whether checkNetwork has shown that these hosts have taken over the backup's domain, which those of a drill have not.
+func (r *restoration) hasBackupsDomain() bool {
+	isChecked := !r.SkipDNSCheck && r.keeper.config.ordersCertificates()
+	return isChecked && slices.Contains(r.saved.config.list("acme-domain"), r.fleet.file.domain)
 }
 
 // inUserDatabase calls a function on the keeper with the user's database.

@@ -42,6 +42,7 @@ unpack_backup() {
 describe_backup() {
   use_newest_program
   fact variables cat "$work/backup/game.env"
+  fact config cat "$work/backup/trunkline.yaml"
   fact digest cat "$work/backup/digest"
   fact release cat "$work/backup/release.tgz"
   fact key sha256sum "$work/backup/cluster.key"
@@ -81,7 +82,7 @@ probe_store() {
 
 # restore_rooms ASIDE
 restore_rooms() {
-  local force=() # check_database has found no other cluster, and this one's backends have stopped or crashed
+  local force=() # check_database has found no other cluster, and the game's backends have stopped or are lost
   [[ $(trunkline store set-aside --help) != *--force* ]] || force=(--force)
   trunkline store set-aside --store "$database" --prefix game --to-prefix "$1" "${force[@]}"
   trunkline store copy --store "$work/backup/rooms" --to "$database" --to-prefix game --restore --parallel 8 >/dev/null
