@@ -18,7 +18,7 @@ import (
 var (
 	// The blocks of the API reference are signatures, and the tutorial quotes a starter.
 	skippedPage = regexp.MustCompile(`^docs/(internals/|reference/javascript-|build/tutorial\.md)`)
-	codeBlock = regexp.MustCompile("(?ms)^ *```(js|jsx|ts|tsx|html|go)\n(.*?)^ *```")
+	codeBlock   = regexp.MustCompile("(?ms)^ *```(js|jsx|ts|tsx|html|go)\n(.*?)^ *```")
 	// A block that begins with its file name is imported under that name.
 	namedFile = regexp.MustCompile(`^// (\S+\.ts)\n(import|export) `)
 	// The other blocks are fragments.
