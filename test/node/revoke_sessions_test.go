@@ -97,14 +97,18 @@ func (r *rotation) openSocket(t *testing.T, path, firstMessage string) *eventlog
 // readCloseCode answers pings until the connection closes. It returns 0 if no close frame came.
 func readCloseCode(in io.Reader, conn net.Conn) wire.Code {
 	for {
-		frame, err := ws.ReadFrame(in)
+		header, err := ws.ReadHeader(in)
+		if err != nil {
+			return 0
+		}
+		payload, err := io.ReadAll(io.LimitReader(in, header.Length))
 		switch {
 		case err != nil:
 			return 0
-		case frame.Header.OpCode == ws.OpPing:
-			_ = wsutil.WriteClientMessage(conn, ws.OpPong, frame.Payload)
-		case frame.Header.OpCode == ws.OpClose:
-			code, _ := ws.ParseCloseFrameData(frame.Payload)
+		case header.OpCode == ws.OpPing:
+			_ = wsutil.WriteClientMessage(conn, ws.OpPong, payload)
+		case header.OpCode == ws.OpClose:
+			code, _ := ws.ParseCloseFrameData(payload)
 			return wire.Code(code)
 		}
 	}
