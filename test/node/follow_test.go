@@ -27,6 +27,7 @@ func TestRoomFollowsItsPlayers(t *testing.T) {
 	f.expect(t, `follow players +yes`, "apps", "set", f.app.ID, "--max-rooms", "9")
 	start := func(n *harness.Node, cfg sdk.BackendConfig) {
 		cfg.Addrs, cfg.Plain, cfg.Secret = []string{n.Tunnel}, true, sdk.Secret(f.app.Secret)
+		cfg.NoStore = true
 		backend, err := sdk.NewBackend(cfg, f.handlers())
 		harness.Check(t, err)
 		harness.Go(t, func(ctx context.Context) { _ = backend.Run(ctx) }) // a failure shows as a missing backend

@@ -296,6 +296,10 @@ func (a *scanApp) recoverPosts(dir store.Dir) {
 	a.nodes = harness.NewCluster(a.t, 1, harness.NewServe).Start()
 	defer a.nodes[0].Kill()
 	defer a.start("next", dir)()
+	harness.WaitFor(a.t, "the verdict on the store", func() bool { return a.backend("next").StoreProblem == admin.StoreForeign })
+	_, err := a.nodes[0].AdminAPI().AdoptStore(a.t.Context(), a.app.ID, admin.AdoptStoreRequest{Backend: "next"})
+	harness.Check(a.t, err)
+
 	harness.WaitFor(a.t, "the posts", func() bool { return a.stored(dir, "sender").UnsentPosts == 0 })
 	if got := a.stored(dir, "target").Content; string(got) != "2" {
 		a.t.Errorf("the target has handled %q of 2 posts", got)
