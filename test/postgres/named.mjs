@@ -144,7 +144,7 @@ const scansOf = (node, table) => [
 async function watchPlans(pool, table) {
   const plans = [];
   pool.on("connect", (client) => client.on("notice", ({ message }) => plans.push(JSON.parse(message.slice(message.indexOf("{"))))));
-  await pool.query("LOAD 'auto_explain'; SET auto_explain.log_level = notice; SET auto_explain.log_format = json; SET auto_explain.log_min_duration = 0");
+  await pool.query("LOAD 'auto_explain'; SET auto_explain.log_level = warning; SET auto_explain.log_format = json; SET auto_explain.log_min_duration = 0");
 
   return async (bucket, when) => {
     plans.length = 0;
