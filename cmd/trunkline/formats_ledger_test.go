@@ -109,7 +109,7 @@ func restoreDeployBackup(t *testing.T, f *formats.Files, url string) string {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	expectMatch(t, string(out), `variables APP_SECRET=`+formats.Secret("ledger-postgres")+`\ndigest fixture\nrelease .+\nkey \w{64} .*\nsnapshot .*"cluster": "fixture"`)
+	expectMatch(t, string(out), `variables APP_SECRET=`+formats.Secret("ledger-postgres")+`\nconfig node-id: n1.*\ndigest fixture\nrelease .+\nkey \w{64} .*\nsnapshot .*"cluster": "fixture"`)
 	return filepath.Join(work, "backup")
 }
 
