@@ -26,6 +26,8 @@ const (
 type LoginConfig struct {
 	// Configured is true if the configuration lists any login method, even an unsupported one, or turns guests off.
 	Configured bool
+	// AwaitsBackend is true if nothing is configured and the app has no backend, so that the next one may yet list a method.
+	AwaitsBackend bool
 	// GuestsByDefault asks for [Guests] unless Configured is set. A node sets it for a Hathora backend that lists nothing.
 	GuestsByDefault     bool
 	Anonymous, Nickname bool

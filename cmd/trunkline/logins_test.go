@@ -13,13 +13,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// logInAsGuest returns a new guest's token, or "" if the app does not allow anonymous logins.
+// logInAsGuest returns a new guest's token, or "" if the app has no backend and lists no method.
 func (a *testNode) logInAsGuest(t *testing.T, app string) string {
 	t.Helper()
 	_, body := postJSON(t, "http://"+a.ports.Client[0]+"/"+app+"/login/anonymous", "")
 	var response struct{ Token, Code string }
 	testenv.Check(t, json.Unmarshal([]byte(body), &response))
-	if response.Token == "" && response.Code != "login_disabled" {
+	if response.Token == "" && response.Code != "no_backend" {
 		t.Fatalf("login: %s", body)
 	}
 	return response.Token

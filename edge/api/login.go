@@ -43,7 +43,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 
 	q := auth.LoginRequest{App: app.String(), Method: r.PathValue("method"), Config: a.deps.Apps.Login(app)}
 	if !q.Config.Enabled(q.Method) {
-		return loginDisabled(q.Method)
+		return loginDisabled(&q.Config, q.Method)
 	}
 
 	body, err := readBody(w, r, loginLimit, nil)
@@ -100,20 +100,25 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 
 	config := a.deps.Apps.Login(app)
 	if !config.Enabled(id.Type) {
-		return loginDisabled(id.Type)
+		return loginDisabled(&config, id.Type)
 	}
 	if in.Nickname != "" {
 		id.Type = auth.TypeNickname
 		id.Name = in.Nickname
 	}
 	if !config.Enabled(id.Type) {
-		return loginDisabled(id.Type)
+		return loginDisabled(&config, id.Type)
 	}
 	return a.writeToken(w, app, id)
 }
 
-// loginDisabled returns problemDisabled, with the exact setting to add if the method is a guest's.
-func loginDisabled(method string) *problem {
+// loginDisabled returns problemDisabled, with the exact setting to add if the method is a guest's. Until a backend has had the chance
+// to list the method, it returns a problem that clients retry.
+func loginDisabled(config *auth.LoginConfig, method string) *problem {
+	if config.AwaitsBackend {
+		return problemNoBackend.withMessage("The app has no backend yet, and lists no login method. Start a backend with the `login` " +
+			"option, or run `trunkline apps set APP --login FILE`.")
+	}
 	if !auth.IsGuestMethod(method) {
 		return problemDisabled
 	}

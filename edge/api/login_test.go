@@ -103,6 +103,12 @@ func (p *fakeGoogle) Login(_ context.Context, q auth.LoginRequest) (auth.Identit
 	return p.id, p.err
 }
 
+func TestLoginBeforeTheFirstBackendCanBeRetried(t *testing.T) {
+	r := newTestAPI(t, func(*Config, *Deps) {})
+	r.apps.login = auth.LoginConfig{AwaitsBackend: true}
+	checkResponse(t, "anonymous", r.do("POST", "/"+testApp.String()+"/login/anonymous", ""), 503, "no_backend")
+}
+
 func TestLoginConfigured(t *testing.T) {
 	p := &fakeGoogle{}
 	r := newTestAPI(t, func(_ *Config, d *Deps) { p.Providers, d.Providers = d.Providers, p })

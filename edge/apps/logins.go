@@ -69,6 +69,9 @@ func (l *Logins) read(app wire.AppID) auth.LoginConfig {
 	if l.guestsByDefault || config.GuestsByDefault || l.table.HasGuestsByDefault(app) {
 		return auth.Guests()
 	}
+
+	entry, _ := l.table.App(app)
+	config.AwaitsBackend = entry.Live == 0
 	return config
 }
 

@@ -57,6 +57,23 @@ func checkGuests(t *testing.T, when string, logins *Logins, app wire.AppID, want
 	}
 }
 
+func TestAppWithoutLoginsAwaitsOnlyABackend(t *testing.T) {
+	table := newLoginTable(t)
+	table.apply(table.RecordGuestApps(AllowedGuests)...)
+	app, closed := wire.AppID{1}, wire.AppID{2}
+	table.create(app, "")
+	table.create(closed, `{"anonymous":false}`)
+	logins := NewLogins(table.Table, false)
+	if !logins.Login(app).AwaitsBackend || logins.Login(closed).AwaitsBackend {
+		t.Errorf("without a backend: got %+v, and %+v with guests turned off", logins.Login(app), logins.Login(closed))
+	}
+
+	table.register(app, "one", "")
+	if logins.Login(app).AwaitsBackend {
+		t.Error("the app still awaits a backend after one has attached")
+	}
+}
+
 func TestLoginMethodIsOffUntilItIsListed(t *testing.T) {
 	table, app := newLoginTable(t), wire.AppID{1}
 	table.apply(table.RecordGuestApps(AllowedGuests)...)

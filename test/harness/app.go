@@ -59,7 +59,7 @@ func (a App) Login(t *testing.T, n *Node, nickname string) (token, user string) 
 	Poll(Timeout, func() bool {
 		token, err = n.API(a).Login(t.Context(), provider, sdk.Credentials{Nickname: nickname})
 		rejection, isRejected := errors.AsType[*sdk.APIError](err)
-		return !isRejected || rejection.Code != "login_disabled"
+		return !isRejected || rejection.Code != "login_disabled" && rejection.Code != "no_backend"
 	})
 	Check(t, err)
 	return token, UserIDFromToken(t, token)
