@@ -66,8 +66,11 @@ func TestWorkflowTestsAndDeploysAFreshClone(t *testing.T) {
 	// The next push's shallow clone lacks the live commit.
 	game.write("server/main.ts", game.read("server/main.ts")+`console.log("second");`)
 	game.run(commitAll)
-	if out := repo.mustRun("deploy"); !strings.Contains(out, "Fetching the history") || !strings.Contains(out, "Rolling out") {
-		t.Errorf("the second deploy did not check the live commit, or made no release:\n%s", out)
+	if out := repo.mustRun("deploy"); !strings.Contains(out, "Rolling out") {
+		t.Errorf("the second deploy made no release:\n%s", out)
+	}
+	if got := strings.TrimSpace(repo.runner.run("git rev-list --count HEAD")); got != "2" {
+		t.Errorf("the clone has %s commits, so the deploy has not fetched the live one", got)
 	}
 }
 
@@ -77,6 +80,7 @@ type gitHub struct {
 	ref     string
 	secrets map[string]string
 	cache   string
+	runner  project // of the last job
 	Jobs    map[string]struct {
 		If      string
 		Outputs map[string]string
@@ -131,6 +135,7 @@ func (g *gitHub) newRunner() project {
 
 func (g *gitHub) run(job string) (log string, err error) {
 	runner := g.newRunner()
+	g.runner = runner
 	for _, step := range g.Jobs[job].Steps {
 		switch action, _, _ := strings.Cut(step.Uses, "@"); action {
 		case "actions/checkout":
