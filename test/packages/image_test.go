@@ -19,8 +19,8 @@ func (p project) checkImage() {
 	harness.Check(t, err)
 	defer database.Close()
 	node := harness.NewDev(t).Start()
-	command, env := p.assembleImage()
-	for name, store := range map[string]string{"folder": "DATABASE_URL=", "database": "DATABASE_URL=" + database.URL} {
+	command, env, root := p.assembleImage()
+	for name, store := range map[string]string{"folder": "STORE_DIR=" + root + "/rooms", "database": "DATABASE_URL=" + database.URL} {
 		app := harness.NewApp(name)
 		cmd := exec.Command(command[0], command[1:]...)
 		cmd.Env = append(env, store, "NODE_URL=http://"+node.Client, "APP_SECRET="+app.Secret)
@@ -32,9 +32,9 @@ func (p project) checkImage() {
 	node.Kill()
 }
 
-// assembleImage returns the image's command and variables. A temporary folder stands for its root, and the project for /game of the
+// assembleImage returns the image's command, variables and root. A temporary folder stands for that root, and the project for /game of the
 // stage "build".
-func (p project) assembleImage() (command, env []string) {
+func (p project) assembleImage() (command, env []string, root string) {
 	t, built, root := p.t, p.t.TempDir(), p.t.TempDir()
 	p.run(fmt.Sprintf(`ln -s "$PWD" %q/game`, built))
 	for line := range strings.Lines(p.read("Dockerfile")) {
@@ -56,5 +56,5 @@ func (p project) assembleImage() (command, env []string) {
 			harness.Check(t, json.Unmarshal([]byte(strings.ReplaceAll(text, `"/`, `"`+root+"/")), &command))
 		}
 	}
-	return command, env
+	return command, env, root
 }
