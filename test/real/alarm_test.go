@@ -173,10 +173,23 @@ func TestAlarmsSurviveTheLossOfTheCluster(t *testing.T) {
 
 			a.nodes = harness.NewCluster(t, 1, harness.NewDev).Start()
 			a.startBackend(soon)
+			a.adoptForeignStore()
 			a.expectFired(due)
 			a.expectStoredOnce(due)
 		})
 	}
+}
+
+func (a *alarmApp) adoptForeignStore() {
+	var backend admin.Backend
+	harness.WaitFor(a.t, "the verdict on the store", func() bool {
+		for _, b := range a.nodes[0].Backends(a.App) {
+			backend = b
+		}
+		return backend.StoreProblem == admin.StoreForeign
+	})
+	_, err := a.nodes[0].AdminAPI().AdoptStore(a.t.Context(), a.ID, admin.AdoptStoreRequest{Backend: backend.BackendName})
+	harness.Check(a.t, err)
 }
 
 // changeOften counts the log's commands from a room's first alarm to its release. Even an idle leader adds entries without any.
