@@ -247,7 +247,7 @@ func (r *soakBackend) Run() error {
 	instance := fmt.Sprintf("%s/%d", r.Name, os.Getpid())
 	var rooms atomic.Uint32
 	b, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: r.Addrs, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Plain: true, Grace: r.Grace,
+		Addrs: r.Addrs, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Plain: true, Grace: r.Grace, Login: harness.Guests,
 		OnAttached: func(addr string) { harness.Emit(event{Op: "attached", Backend: instance, Addr: addr}) },
 	}, sdk.Handlers{
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
