@@ -41,8 +41,6 @@ export class DraftNode {
   depth;
   /** Where the Sealer has met the node. @type {Place | undefined} */
   place;
-  /** Where the Sealer has met it again. @type {Place | undefined} */
-  secondPlace;
   /** The nodes of the parts that were read while `content` is `base`, so that reading copies nothing. @type {Map<string | number, DraftNode> | undefined} */
   children;
   /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */

@@ -118,9 +118,9 @@ export class Draft {
   #checkAliases(state, nodes) {
     const written = new Map();
     for (const [base, node] of nodes) {
-      const { place, secondPlace } = node, isChanged = place ? place.result !== base : node.isWritten;
+      const { place } = node, isChanged = place ? place.result !== base : node.isWritten;
       if (!isChanged) continue;
-      if (place && secondPlace && isAliased(this.#root.base.state, base)) throw aliasError(pathOf(place), pathOf(secondPlace));
+      if (place?.again && isAliased(this.#root.base.state, base)) throw aliasError(pathOf(place), pathOf(place.again));
       written.set(base, node);
     }
     if (!written.size) return;

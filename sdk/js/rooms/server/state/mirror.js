@@ -142,7 +142,7 @@ export class Mirror {
     cell.pass = this.#pass; // not earlier, so that a cycle exceeds the depth
     if (cell.sealed && !isChanged) return cell.sealed;
     if (cell.sealed && this.#aliased?.has(cell.sealed)) (this.#written ??= new Set()).add(part);
-    return cell.sealed = Object.freeze(new Sealed(Array.isArray(part) ? [...cell.slots] : recordOf(cell.slots)));
+    return cell.sealed = Object.freeze(Array.isArray(part) ? new Sealed([...cell.slots]) : sealedRecordOf(cell.slots));
   }
 
   /** Returns the Mirror's own copy of an object that the function has added. @param {object} added */
@@ -216,10 +216,10 @@ export class Mirror {
   }
 }
 
-/** @param {any[]} slots */
-function recordOf(slots) {
-  /** @type {Record<string, unknown>} */
-  const record = {};
+/** It marks the record while that is empty, because V8 is slow to add a private field to objects of many shapes. @param {any[]} slots */
+function sealedRecordOf(slots) {
+  /** @type {any} */
+  const record = new Sealed({});
   for (let i = 0; i < slots.length; i += 2) record[slots[i]] = slots[i + 1];
   return record;
 }

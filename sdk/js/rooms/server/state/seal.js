@@ -8,7 +8,10 @@ import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 /** @import { Origin } from "./constants.js" */
 /** @import { Draft } from "./draft.js" */
 
-/** The position of an object in the new state, and the object once it is sealed. @typedef {{ parent?: Place, key: string | number, depth: number, result?: object }} Place */
+/**
+ * The position of an object in the new state, the object once it is sealed, and another position if it has several.
+ * @typedef {{ parent?: Place, key: string | number, depth: number, result?: object, again?: Place }} Place
+ */
 
 const MAX_FROZEN_PATHS = 5;
 
@@ -67,10 +70,7 @@ export class Sealer {
   /** @param {DraftNode} node @param {Place} place @returns {object} */
   #sealNode(node, place) {
     const { base, content } = node;
-    if (node.place) {
-      node.secondPlace = place;
-      return this.#sealAgain(node.place, place);
-    }
+    if (node.place) return this.#sealAgain(node.place, place);
     node.place = place;
     const copy = content === base ? this.#withChildren(node, place) : this.#copy(content, place, node);
     const result = copy === base || content !== base && isShallowEqual(copy, base) ? base : Object.freeze(copy);
@@ -80,8 +80,9 @@ export class Sealer {
 
   /** Returns the base of a node that has had no write, or a copy if a child has changed. @param {DraftNode} node @param {Place} place @returns {object} */
   #withChildren({ base, children }, place) {
+    if (!children) return base;
     let copy = base;
-    for (const [name, child] of children ?? []) {
+    for (const [name, child] of children) {
       const key = Array.isArray(base) ? Number(name) : name, part = this.#sealNode(child, { parent: place, key, depth: place.depth + 1, result: undefined });
       if (part === child.base) continue;
       if (copy === base) copy = shallowCopy(base);
@@ -108,6 +109,7 @@ export class Sealer {
   /** @param {Place} first @param {Place} place */
   #sealAgain(first, place) {
     if (!first.result) throw tooDeep(place);
+    first.again = place;
     if (place.depth > first.depth) checkDepth(first.result, place);
     this.#draft.aliased = withParts(this.#draft.aliased, first.result);
     return first.result;
