@@ -62,7 +62,23 @@ for (const [name, before, state, after, problem] of [
     assert.throws(() => reload(classOf(after), saved), ({ message }) => message.includes(`${problem}; set version = 2`));
     assert.deepEqual(reload(classOf(after, { version: 2, migrate: () => after }), saved).state, JSON.parse(JSON.stringify(after)));
   });
+
+  test(`a migration that overlooks ${name} does not hide it`, () => {
+    const saved = savedBy({ ...before, items: [] }, { ...state, items: ["bow"] });
+    const convertItems = (old) => Object.assign(old, { items: old.items.map((item) => ({ item })) });
+    for (const convert of [(old) => old, convertItems]) {
+      const Class = classOf({ ...after, items: [] }, { version: 2, migrate: convert, migrateBack: convert });
+      assert.throws(() => reload(Class, saved), ({ message }) => message.endsWith(`${problem}; convert or delete that field of version 1 in migrate`));
+      assert.throws(() => reload(Class, { ...saved, version: 3 }), /of version 3 in migrateBack/);
+    }
+  });
 }
+
+test("a migration may keep the old field beside the new one, or delete it and set none", () => {
+  const saved = savedBy({ coins: 0 }, { coins: 5 }), load = (migrate) => reload(classOf({ gold: 0, gems: 1 }, { version: 2, migrate }), saved).state;
+  assert.deepEqual(load((old) => ({ ...old, gold: old.coins })), { coins: 5, gold: 5, gems: 1 });
+  assert.deepEqual(load(() => ({})), { gold: 0, gems: 1 });
+});
 
 test("a migrated room gets later fields, but not the keys that it has deleted from a moved map", () => {
   const saved = savedBy({ wins: 0, items: { sword: 1 } }, { wins: 2, items: {} });

@@ -91,9 +91,9 @@ export class RoomRecord {
     /** @type {Phase} */
     this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
     if (saved.aliases) linkAliases(saved.state, saved.aliases);
-    const state = saved.state ? migrate(saved, kind, object, attempt) : first;
+    const { state, doubtful } = saved.state ? this.#convert(saved, first, kind, object, attempt) : { state: first, doubtful: [] };
     /** The paths of the initial fields that the state lacks, perhaps because they were added before its shape was recorded. */
-    this.doubtfulFields = saved.state ? attempt("constructor", () => this.#adapt(state, saved, first, kind, object.id)) : [];
+    this.doubtfulFields = doubtful;
     this.state = seal(state);
     /** @type {readonly string[]} */
     this.online = Object.freeze(saved.online);
@@ -122,23 +122,36 @@ export class RoomRecord {
   }
 
   /**
-   * Fills the class's new fields into a loaded state, and returns the doubtful ones. It throws if the state needs a migration that it lacks.
-   * @param {unknown} state @param {Saved} saved @param {unknown} first @param {Kind} kind @param {string} id
+   * Migrates a saved state, and fills in the class's new fields. It throws if the state needs a conversion that it has not had.
+   * @param {Saved} saved @param {unknown} first @param {Kind} kind @param {Definition} object @param {Attempt} attempt
    */
-  #adapt(state, { shape, fields }, first, kind, id) {
-    const change = new ShapeChange(state, shape ?? shapeOfFields(fields), this.#shape, first);
-    if (change.conflict && !this.isMigrated || change.added.length && !steadyKinds.has(kind)) {
-      const isSteady = change.confirm(state, () => kind.initialState(id), this.isMigrated);
-      if (isSteady) steadyKinds.add(kind);
-    }
-    if (change.conflict && !this.isMigrated) {
-      throw new Error(`the saved ${kind.name} does not fit its class: ${change.conflict}; ` +
-        `set version = ${kind.version + 1}, and convert the state in migrate(saved, version)`);
-    }
+  #convert(saved, first, kind, object, attempt) {
+    const compare = (/** @type {unknown} */ state) => new ShapeChange(state, saved.shape ?? shapeOfFields(saved.fields), this.#shape, first);
+    const unmigrated = compare(saved.state);
+    const state = migrate(saved, kind, object, attempt);
+    const change = compare(state);
+    const isConverted = !change.equals(unmigrated); // a migration may exist only for another change, or because classes share a version
+
+    attempt("constructor", () => {
+      if (change.conflict && !isConverted || change.added.length && !steadyKinds.has(kind)) {
+        const isSteady = change.confirm(state, () => kind.initialState(object.id), isConverted);
+        if (isSteady) steadyKinds.add(kind);
+      }
+      if (change.conflict && !isConverted) throw new Error(`the saved ${kind.name} does not fit its class: ${change.conflict}; ${remedyFor(saved, kind)}`);
+    });
     change.fill();
-    return change.doubtful;
+    return { state, doubtful: change.doubtful };
   }
 }
+
+/** @param {Saved} saved @param {Kind} kind */
+function remedyFor({ version }, kind) {
+  if (version === kind.version) return `set version = ${version + 1}, and convert the state in migrate(saved, version)`;
+  return `convert or delete that field of version ${version} in ${hookFor(version, kind)}`;
+}
+
+/** @param {number} version of a saved room @param {Kind} kind */
+const hookFor = (version, kind) => version < kind.version ? "migrate" : "migrateBack";
 
 /**
  * Decodes a room's stored content. Content that plain handlers have saved becomes the state of version 0.
@@ -153,7 +166,7 @@ function decode(content, blank) {
 function migrate({ state, version }, kind, object, attempt) {
   if (version === kind.version) return state;
   const versions = `the saved ${kind.name} has version ${version}, and its class has version ${kind.version}`;
-  const name = version < kind.version ? "migrate" : "migrateBack", convert = object[name];
+  const name = hookFor(version, kind), convert = object[name];
 
   return attempt(name, () => {
     if (!convert) throw new Error(`${versions}; ${ADVICE[name]}`);

@@ -76,11 +76,11 @@ export class ShapeChange {
    * Discards the differences that another initial state of the same class lacks, because those are random. It reports whether all
    * initial states had the same shape.
    * @param {unknown} state @param {() => unknown} construct returns a new initial state
-   * @param {boolean} isMigrated a migrated state loads despite a conflict
+   * @param {boolean} isConverted a converted state loads despite a conflict
    */
-  confirm(state, construct, isMigrated) {
+  confirm(state, construct, isConverted) {
     const deadline = performance.now() + CONFLICT_SAMPLING_MS;
-    const blocksLoad = () => !isMigrated && this.conflict !== undefined;
+    const blocksLoad = () => !isConverted && this.conflict !== undefined;
     let isSteady = true;
     for (let i = 0; i < CONFLICT_SAMPLES; i++) {
       const needsMore = blocksLoad() && performance.now() < deadline;
@@ -105,6 +105,12 @@ export class ShapeChange {
     const appeared = this.added[0]?.path ?? this.doubtful[0];
     if (!appeared || !this.removed.length) return undefined;
     return `the class has lost ${this.removed[0]} and gained ${appeared}`;
+  }
+
+  /** Reports whether another state differs from the class in the same ways. @param {ShapeChange} other */
+  equals(other) {
+    const [ours, theirs] = [this, other].map(({ added, removed, doubtful, retyped }) => [added.map(({ path }) => path), removed, doubtful, retyped]);
+    return isDeepStrictEqual(ours, theirs);
   }
 
   /** Gives the new fields their initial values, in place. */
