@@ -40,7 +40,9 @@ func checkNPMFlags(ctx context.Context, w *cli, program *kong.Node, args []strin
 	if !env.isScript() || !slices.Contains(scriptedCommands, args[0]) {
 		return nil
 	}
-	kept, script := env.keptFlags(ctx, ancestors.Environs()), env["npm_lifecycle_event"]
+	chain := env.withAncestors(ancestors.Environs())
+	logged := chain.loggedFlags() // first, because keptFlags may run npm, which prunes its logs
+	kept := chain.keptFlags(ctx)
 
 	command, rest := findCommand(program, args)
 	var lost []lostFlag
@@ -59,10 +61,17 @@ func checkNPMFlags(ctx context.Context, w *cli, program *kong.Node, args []strin
 		}
 	}
 
-	if len(kept) == 0 {
+	var evidence string
+	switch {
+	case len(kept) > 0:
+		variables := strings.Join(slices.Sorted(maps.Keys(kept)), " and ")
+		evidence = "npm set " + variables + ". If that is a setting for npm, move it to .npmrc"
+	case len(logged) > 0:
+		evidence = "npm read it as " + strings.Join(logged, " ")
+	default:
 		return nil
 	}
-	names, variables, arguments := "a flag", slices.Sorted(maps.Keys(kept)), "..."
+	names, arguments := "a flag", "..."
 	if len(lost) > 0 {
 		var spellings []string
 		for _, f := range lost {
@@ -70,8 +79,8 @@ func checkNPMFlags(ctx context.Context, w *cli, program *kong.Node, args []strin
 		}
 		names, arguments = strings.Join(spellings, " and "), restoreArguments(rest, lost)
 	}
-	return usageErrorf("npm kept %s for itself, so nothing was done. Put -- before the arguments:\n  npm run %s -- %s\n"+
-		"npm set %s. If that is a setting for npm, move it to .npmrc", names, script, arguments, strings.Join(variables, " and "))
+	return usageErrorf("npm kept %s for itself, so nothing was done. Put -- before the arguments:\n  npm run %s -- %s\n%s",
+		names, env["npm_lifecycle_event"], arguments, evidence)
 }
 
 // findCommand returns the command that args name, and the arguments after its name. It skips other words, such as the values of flags.

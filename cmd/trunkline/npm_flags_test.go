@@ -104,6 +104,7 @@ func TestCommandStopsIfNPMKeptItsFlag(t *testing.T) {
 		"npm run deploy --env=staging -- --skip-tests":        "npm run deploy -- ...",
 		"npm run restore --fiel=staging.yaml":                 "npm run restore -- ...",
 		"npm run rollback --tag=staging":                      "npm run rollback -- ...",
+		"npm run deploy --logs-max=0 --dryrun":                "npm run deploy -- ...",
 		"npm run deploy -n":                                   "npm run deploy -- ...",
 		"npm run outer --dryrun":                              "npm run deploy -- ...",
 		"npm_config_env=a npm run deploy --env=b":             "npm run deploy -- ...",
@@ -114,6 +115,48 @@ func TestCommandStopsIfNPMKeptItsFlag(t *testing.T) {
 				t.Errorf("got %q", got)
 			}
 		})
+	}
+}
+
+func TestCommandStopsOnAFlagThatNPMDoesNotExport(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"npm run deploy --dev":                                    "--dev",
+		"npm run -s deploy --local":                               "--no-global",
+		"npm --production run-script deploy -- --skip-tests":      "--production",
+		"npm run rollback --only=fra":                             "--only",
+		"npm run restore --key 'a \" --secret' --logs-dir=~/logs": "--key",
+		"npm run outer --dev":                                     "--dev",
+		`npm pkg set scripts.deploy='npm run deploy --prefix inner'; npm run deploy --dev`: "--dev",
+	} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+			if got := runNPM(t, "", line).Error; !strings.HasSuffix(got, " -- ...\nnpm read it as "+want) {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
+
+func TestLogsOfOtherNPMRunsAreIgnored(t *testing.T) {
+	t.Parallel()
+	log := func(script, flag, end string) *fstest.MapFile {
+		return &fstest.MapFile{Data: fmt.Appendf(nil, "7 verbose title npm run %s\r\n8 verbose argv \"run\" %[1]q %q\r\n%s", script, flag, end)}
+	}
+	cache := t.TempDir()
+	testenv.Check(t, os.CopyFS(cache, fstest.MapFS{
+		"_logs/1-debug-0.log": log("deploy", "--killed", ""),
+		"_logs/2-debug-0.log": log("deploy", "--own", ""),
+		"_logs/3-debug-0.log": log("deploy", "--finished", "9 verbose exit 0\r\n"),
+		"_logs/4-debug-0.log": log("deploy-docs", "--running", ""),
+	}))
+	env := npmRun{"npm_execpath": "npm-cli.js", "npm_command": "run", "npm_lifecycle_event": "deploy", "npm_config_cache": cache}
+	if got := env.withAncestors(nil).loggedFlags(); !slices.Equal(got, []string{"--own"}) {
+		t.Errorf("got %q", got)
+	}
+	env["npm_config_logs_max"] = "0"
+	if got := env.withAncestors(nil).loggedFlags(); len(got) > 0 {
+		t.Errorf("without a log of its own: got %q", got)
 	}
 }
 
@@ -140,6 +183,10 @@ func TestHealthyNPMRunIsNotRejected(t *testing.T) {
 		{"force=true\ntimeout=6000000", "npm run deploy"},
 		{"browser=false", "npm run console"},
 		{"json=true", "npm run status"},
+		{"logs-max=0", "npm run deploy"},
+		{"production=true", "npm run deploy -- --dev"},
+		{"", "npm run deploy -s --if-present --no-color --node-options=--no-warnings --@game:registry=http://localhost"},
+		{"", "npm run deploy --dev; npm run deploy"},
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			t.Parallel()
@@ -191,7 +238,7 @@ func TestOnlyAutomationsSettingsPassWithoutAncestors(t *testing.T) {
 	t.Parallel()
 	env := npmRun{"CI": "true", "npm_config_yes": "true", "npm_config_prefix": `C:\npm`, "npm_config_dryrun": "true"}
 	env["npm_execpath"], env["npm_command"] = "npm-cli.js", "run"
-	if kept := env.keptFlags(t.Context(), nil); len(kept) != 1 || kept["npm_config_dryrun"] == "" {
+	if kept := env.withAncestors(nil).keptFlags(t.Context()); len(kept) != 1 || kept["npm_config_dryrun"] == "" {
 		t.Errorf("got %q", kept)
 	}
 }
@@ -200,7 +247,7 @@ func TestYarnsSettingsPassInsideAnNPMScript(t *testing.T) {
 	t.Parallel()
 	yarn := []string{"npm_execpath=npm-cli.js", "npm_command=run", "npm_lifecycle_event=release"}
 	env := parseNPMRun(append(slices.Clone(yarn), "npm_lifecycle_event=deploy", "npm_config_argv={}", "npm_config_bin_links=true"))
-	if kept := env.keptFlags(t.Context(), [][]string{yarn}); len(kept) > 0 {
+	if kept := env.withAncestors([][]string{yarn}).keptFlags(t.Context()); len(kept) > 0 {
 		t.Errorf("got %q", kept)
 	}
 }

@@ -20,6 +20,7 @@ var (
 	harmlessSettings = strings.Fields(`
 		cache global_prefix globalconfig init_module local_prefix node_gyp noproxy npm_version prefix user_agent userconfig
 		color foreground_scripts ignore_scripts loglevel logs_dir logs_max node_options progress script_shell timing unicode
+		if_present include_workspace_root workspace workspaces
 		audit cafile fund https_proxy prefer_offline proxy registry strict_ssl update_notifier`)
 
 	// automationSettings are those that CI systems and npx export.
@@ -40,6 +41,23 @@ func parseNPMRun(environ []string) npmRun {
 	return env
 }
 
+// npmChain is the environments of this process and its ancestors, nearest first.
+type npmChain []npmRun
+
+func (env npmRun) withAncestors(ancestors [][]string) npmChain {
+	chain := npmChain{env}
+	for _, environ := range ancestors {
+		chain = append(chain, parseNPMRun(environ))
+	}
+	return chain
+}
+
+// mayBeFlag is false for upper-case variables, which npm never sets.
+func mayBeFlag(variable string) bool {
+	setting, isSetting := strings.CutPrefix(variable, npmPrefix)
+	return isSetting && !slices.Contains(harmlessSettings, setting)
+}
+
 func npmVariable(setting string) string { return npmPrefix + strings.ReplaceAll(setting, "-", "_") }
 
 // isScript is false under other package managers, which export their settings too, but pass all flags on. So does npx, whose
@@ -57,6 +75,11 @@ func (env npmRun) isChildOfNPM(parent npmRun) bool {
 	return differs("npm_package_json") || differs("npm_lifecycle_event")
 }
 
+// namedVariables returns those that the script sets, or uses as options of its own.
+func (env npmRun) namedVariables() []string {
+	return npmVariablePattern.FindAllString(env["npm_lifecycle_script"], -1)
+}
+
 // remove deletes the variables that have the same value in other.
 func (env npmRun) remove(other npmRun) {
 	maps.DeleteFunc(env, func(name, value string) bool {
@@ -65,12 +88,11 @@ func (env npmRun) remove(other npmRun) {
 	})
 }
 
-// settings returns the variables that may stand for a flag. It ignores upper-case ones, which npm never sets.
+// settings returns the variables that may stand for a flag.
 func (env npmRun) settings() npmRun {
 	found := npmRun{}
 	for name, value := range env {
-		setting, isSetting := strings.CutPrefix(name, npmPrefix)
-		if isSetting && !slices.Contains(harmlessSettings, setting) {
+		if mayBeFlag(name) {
 			found[name] = value
 		}
 	}
@@ -78,12 +100,8 @@ func (env npmRun) settings() npmRun {
 }
 
 // keptFlags returns the variables that flags have set, on this 'npm run' or on one that encloses it.
-func (env npmRun) keptFlags(ctx context.Context, ancestors [][]string) npmRun {
-	chain := []npmRun{env}
-	for _, environ := range ancestors {
-		chain = append(chain, parseNPMRun(environ))
-	}
-
+func (chain npmChain) keptFlags(ctx context.Context) npmRun {
+	env := chain[0]
 	kept, projects := env.settings(), map[string]npmRun{}
 	for i, process := range chain {
 		if !process.isScript() {
@@ -91,8 +109,8 @@ func (env npmRun) keptFlags(ctx context.Context, ancestors [][]string) npmRun {
 			continue
 		}
 		projects[process["npm_config_local_prefix"]] = process
-		for _, name := range npmVariablePattern.FindAllString(process["npm_lifecycle_script"], -1) {
-			delete(kept, name) // the script sets it, or uses it as an option of its own
+		for _, name := range process.namedVariables() {
+			delete(kept, name)
 		}
 		if i+1 < len(chain) && !process.isChildOfNPM(chain[i+1]) {
 			exported := process.settings()
@@ -103,7 +121,7 @@ func (env npmRun) keptFlags(ctx context.Context, ancestors [][]string) npmRun {
 
 	// Without ancestors, as on Windows, an inherited variable looks exactly like a flag.
 	isAutomated := env["CI"] != "" || strings.Contains(env["PATH"]+env["Path"], "_npx")
-	if len(ancestors) == 0 && isAutomated {
+	if len(chain) == 1 && isAutomated {
 		for _, setting := range automationSettings {
 			delete(kept, npmVariable(setting))
 		}
