@@ -96,7 +96,7 @@ type rollbackCommand struct {
 
 func (*rollbackCommand) Help() string {
 	return `Run it as 'npm run rollback', or 'npm run rollback -- --to RELEASE' with a release from 'npm run releases'.
-Once that release is live, all newer ones are deleted from the hosts. Variables and saved rooms are not reverted.`
+To undo a rollback, name the newer release. Variables and saved rooms are not reverted.`
 }
 
 func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {

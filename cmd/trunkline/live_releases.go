@@ -38,6 +38,8 @@ func (c *liveReleasesCommand) printReleases(w *cli, kept []deploy.KeptRelease) e
 				state = "live"
 			} else if k.Pending {
 				state = "pending"
+			} else if k.Reverted {
+				state = "reverted"
 			}
 			if !k.DeployedAt.IsZero() {
 				deployed = k.DeployedAt.Local().Format("2006-01-02 15:04 MST")

@@ -15,6 +15,7 @@ func TestReleasesArePrintedSafely(t *testing.T) {
 	at := time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC)
 	kept := []deploy.KeptRelease{
 		{Name: "20270103-000000", Pending: true},
+		{Name: "20270102-120000", Reverted: true},
 		{Name: "20270102-030405", Live: true, Origin: deploy.Origin{Commit: "abcdef0123", Subject: "Fix\x1b[2J", Dirty: true, Author: "Ann", DeployedAt: at}},
 		{Name: "20270101-000000"},
 	}
@@ -27,13 +28,14 @@ func TestReleasesArePrintedSafely(t *testing.T) {
 		return out.String()
 	}
 
-	table := "RELEASE STATE DEPLOYED BY COMMIT SUBJECT 20270103-000000 pending - - - - 20270102-030405 live " +
+	table := "RELEASE STATE DEPLOYED BY COMMIT SUBJECT 20270103-000000 pending - - - - 20270102-120000 reverted - - - - 20270102-030405 live " +
 		at.Local().Format("2006-01-02 15:04 MST") + ` Ann abcdef0-dirty "Fix\x1b[2J" 20270101-000000 kept - - - -`
 	if got := output(false); strings.Join(strings.Fields(got), " ") != table {
 		t.Errorf("got:\n%s", got)
 	}
 
-	const want = `{"releases":[{"name":"20270103-000000","live":false,"pending":true},{"name":"20270102-030405","live":true,"pending":false,` +
+	const want = `{"releases":[{"name":"20270103-000000","live":false,"pending":true},` +
+		`{"name":"20270102-120000","live":false,"pending":false,"reverted":true},{"name":"20270102-030405","live":true,"pending":false,` +
 		`"commit":"abcdef0123","subject":"Fix\u001b[2J","dirty":true,"author":"Ann","deployedAt":"2027-01-02T03:04:05Z"},` +
 		`{"name":"20270101-000000","live":false,"pending":false}]}`
 	var got bytes.Buffer
@@ -42,7 +44,7 @@ func TestReleasesArePrintedSafely(t *testing.T) {
 	}
 }
 
-// A plain rollback in its place would delete the live release.
+// A plain rollback in its place would go to the wrong release.
 func TestRollbackStopsIfItsTargetWasLost(t *testing.T) {
 	t.Parallel()
 	var environ []string

@@ -47,14 +47,17 @@ func TestDeployedGameChangesItsProcessesWhileBotsPlay(t *testing.T) {
 	game.succeeds("rollback", "Release "+double+" is live")
 	w.requireProcesses(2, strconv.Itoa(512<<20))
 	game.succeeds("deploy", "Rolling out")
-	w.requireProcesses(3, strconv.Itoa(256<<20))
+	triple := w.requireProcesses(3, strconv.Itoa(256<<20))
 
 	game.succeeds("rollback", "Release "+double+" is live")
 	w.servers["iad"].run(`systemctl stop 'game@*'; systemctl start $(ls /etc/systemd/system/multi-user.target.wants | grep ^game@)`) // as a reboot does
 	w.requireProcesses(2, strconv.Itoa(512<<20))
 	game.succeeds("rollback", "Release "+single+" is live")
 	w.requireProcesses(1, "infinity")
-	w.servers["iad"].run("! ls -d /etc/systemd/system/game@[0-9]*")
+	const withDropIns = `ls -d /etc/systemd/system/game@[0-9]* | grep -Eo '[0-9]{8}-[0-9]{6}' | sort -u | xargs`
+	if got := w.servers["iad"].run(withDropIns); got != double+" "+triple {
+		t.Errorf("the releases %s have drop-ins, want only the reverted ones", got)
+	}
 	bots.awaitProgress()
 	bots.check()
 }

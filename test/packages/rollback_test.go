@@ -52,7 +52,7 @@ func TestDeployIsRolledBackByTwoReleases(t *testing.T) {
 	game.isRejected("rollback --to yesterday", first, second, third, "Nothing was changed")
 	game.isRejected("rollback --to "+kept[0].Commit, "several releases", second, third)
 	game.interrupt("rollback --to "+commit[:7], "Rolling out", func() {})
-	game.succeeds("rollback --to "+commit[:7], "deletes these newer releases", second, third, "Release "+first+" is live")
+	game.succeeds("rollback --to "+commit[:7], "Release "+first+" is live")
 	match.move()
 
 	before = w.describe()
@@ -61,14 +61,17 @@ func TestDeployIsRolledBackByTwoReleases(t *testing.T) {
 		t.Errorf("a repeated rollback changed the machine from\n%s\nto\n%s", before, after)
 	}
 	original.Live = true
-	if kept := game.keptReleases(); w.liveRelease() != first || len(kept) != 1 || kept[0] != original {
+	if kept := game.keptReleases(); w.liveRelease() != first || len(kept) != 3 || !kept[0].Reverted || kept[2] != original {
 		t.Errorf("after the rollback, the releases are %+v", kept)
 	}
+
+	game.succeeds("rollback --to "+third, "Release "+third+" is live")
+	match.move()
 }
 
 type keptRelease struct {
 	Name, Commit, Subject, Author string
-	Live, Dirty                   bool
+	Live, Dirty, Reverted         bool
 	DeployedAt                    time.Time
 }
 

@@ -131,7 +131,7 @@ func checkAndTest(ctx context.Context, cfg Config, hosts *fleet, production vari
 	return hosts.whileUnlocked(func() error { return testGame(ctx, cfg, production) })
 }
 
-// Rollback returns all reachable hosts to the release that to names, by its name or a prefix of its commit, and deletes the newer ones.
+// Rollback returns all reachable hosts to the release that to names, by its name or a prefix of its commit.
 // If to is empty, that is the previous release, or the last published one after an interrupted deploy.
 func Rollback(ctx context.Context, cfg Config, to string) error {
 	f, err := readFile(cfg.File)

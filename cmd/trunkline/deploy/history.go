@@ -13,9 +13,10 @@ const minCommitPrefix = 4
 
 // KeptRelease is a release that the hosts still have.
 type KeptRelease struct {
-	Name    string `json:"name"`
-	Live    bool   `json:"live"`
-	Pending bool   `json:"pending"` // its deploy has not published it, so a rollback cannot go to it
+	Name     string `json:"name"`
+	Live     bool   `json:"live"`
+	Pending  bool   `json:"pending"`            // its deploy has not published it, so a rollback cannot go to it
+	Reverted bool   `json:"reverted,omitempty"` // a rollback has replaced it, so another one goes to it only if it is named
 	Origin
 }
 
@@ -65,7 +66,7 @@ func (f *fleet) history() (history, error) {
 	}
 	origins, err := f.origins()
 	for _, r := range slices.Backward(f.reference.releases) {
-		kept = append(kept, KeptRelease{r.name, r.name == f.reference.live, r.isPending, origins[r.name]})
+		kept = append(kept, KeptRelease{r.name, r.name == f.reference.live, r.isPending, r.isReverted, origins[r.name]})
 	}
 	return kept, err
 }

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -83,7 +82,8 @@ func deployCommits(t *testing.T, letters string, hosts ...releaseHost) {
 	}
 }
 
-// requireCommits takes the letters of each host's own releases, oldest first, with the live one in upper case and "?" for no origin.
+// requireCommits takes the letters of each host's own releases, oldest first, with the live one in upper case, reverted ones in
+// parentheses, and "?" for no origin.
 func requireCommits(t *testing.T, want string, hosts ...releaseHost) {
 	t.Helper()
 	for _, h := range hosts {
@@ -94,6 +94,9 @@ func requireCommits(t *testing.T, want string, hosts ...releaseHost) {
 			letter := (k.Commit + "?")[:1]
 			if k.Live {
 				letter = strings.ToUpper(letter)
+			}
+			if k.Reverted {
+				letter = "(" + letter + ")"
 			}
 			got += letter
 		}
@@ -115,25 +118,53 @@ func TestRollbackToAReleaseCanBeRepeated(t *testing.T) {
 	requireCommits(t, "abcD", fra, iad)
 	testenv.Check(t, os.Remove(broken))
 
-	var said strings.Builder
-	r := releasesOn(t, fra) // iad is down
-	r.say = func(format string, args ...any) { fmt.Fprintf(&said, format+"\n", args...) }
-	testenv.Check(t, r.rollBack("bbbb"))
-	if _, deleted, _ := strings.Cut(said.String(), "deletes"); strings.Count(deleted, "commit") != 2 || !strings.Contains(deleted, "ccccccc") || !strings.Contains(deleted, "ddddddd") {
-		t.Errorf("the output does not name the deleted releases:\n%s", &said)
-	}
-	requireCommits(t, "aB", fra)
+	testenv.Check(t, releasesOn(t, fra).rollBack("bbbb")) // iad is down
+	requireCommits(t, "aB(c)(d)", fra)
 
-	if err := releasesOn(t, iad, fra).rollBack("cccc"); err == nil {
-		t.Fatal("a deleted release was found on the host that was down")
+	if err := releasesOn(t, iad, fra).rollBack("eeee"); err == nil {
+		t.Fatal("an unknown release was found")
 	}
 	requireCommits(t, "abcD", iad)
 	for range 2 {
 		testenv.Check(t, releasesOn(t, iad, fra).rollBack("bbbb"))
-		requireCommits(t, "aB", fra, iad)
+		requireCommits(t, "aB(c)(d)", fra, iad)
 	}
 	testenv.Check(t, releasesOn(t, fra, iad).rollBack(""))
-	requireCommits(t, "A", fra, iad)
+	requireCommits(t, "A(b)(c)(d)", fra, iad)
+}
+
+// A release with uncommitted changes cannot be built again.
+func TestRollbackCanBeUndone(t *testing.T) {
+	fra, iad := newReleaseHost(t, "fra"), newReleaseHost(t, "iad")
+	deployCommits(t, "ab", fra, iad)
+	testenv.Check(t, releasesOn(t, fra, iad).rollBack(""))
+	testenv.Check(t, releasesOn(t, fra).rollBack("bbbb")) // iad is down
+	requireCommits(t, "aB", fra)
+	deployCommits(t, "c", fra)
+	testenv.Check(t, releasesOn(t, fra, iad).catchUp())
+	requireCommits(t, "abC", fra, iad)
+}
+
+func TestRollbackSkipsARevertedRelease(t *testing.T) {
+	fra, iad := newReleaseHost(t, "fra"), newReleaseHost(t, "iad")
+	deployCommits(t, "ab", fra, iad)
+	testenv.Check(t, releasesOn(t, fra).rollBack("")) // iad is down
+	deployCommits(t, "c", fra)
+	testenv.Check(t, releasesOn(t, fra, iad).rollBack(""))
+	requireCommits(t, "A(b)(c)", fra, iad)
+}
+
+func TestRevertedReleasesDisplaceNoGoodOnes(t *testing.T) {
+	fra := newReleaseHost(t, "fra")
+	deployCommits(t, "12", fra)
+	for _, letter := range strings.Split("abcde", "") {
+		deployCommits(t, letter, fra)
+		testenv.Check(t, releasesOn(t, fra).rollBack(""))
+	}
+	deployCommits(t, "f", fra)
+	requireCommits(t, "12(b)(c)(d)(e)F", fra)
+	deployCommits(t, "3456", fra)
+	requireCommits(t, "f3456", fra)
 }
 
 func TestRollbackCopiesItsReleaseToAHostThatLacksIt(t *testing.T) {
@@ -141,7 +172,7 @@ func TestRollbackCopiesItsReleaseToAHostThatLacksIt(t *testing.T) {
 	deployCommits(t, "ab", fra, iad)
 	testenv.Check(t, iad.call("remove_release", iad.releases[0].name))
 	testenv.Check(t, releasesOn(t, fra, iad).rollBack("aaaa"))
-	requireCommits(t, "A", fra, iad)
+	requireCommits(t, "A(b)", fra, iad)
 }
 
 func TestOriginReachesNewHostsAndBackupsButNotPlayers(t *testing.T) {

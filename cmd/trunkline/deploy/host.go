@@ -65,8 +65,8 @@ type listener struct {
 
 // release is a directory in a host's /opt/game/releases. Names are times, so they sort by age.
 type release struct {
-	name, digest         string
-	isPending, isRunning bool
+	name, digest                     string
+	isPending, isReverted, isRunning bool
 }
 
 func (h *host) String() string { return h.name }
@@ -206,7 +206,7 @@ func (h *host) learn(facts map[string]string) (err error) {
 	}
 	for line := range strings.Lines(facts["releases"]) {
 		if f := strings.Fields(line); len(f) == 4 {
-			h.releases = append(h.releases, release{f[0], f[1], f[2] == "pending", strings.HasPrefix(f[3], "activ")})
+			h.releases = append(h.releases, release{f[0], f[1], f[2] == "pending", f[2] == "reverted", strings.HasPrefix(f[3], "activ")})
 		}
 	}
 	return nil

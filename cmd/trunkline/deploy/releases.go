@@ -55,10 +55,14 @@ func (r *releases) catchUp() error {
 			if kept.isRunning {
 				running = append(running, kept.name)
 			}
-			if !kept.isPending {
-				if err := r.copyTo(h, kept); err != nil {
-					return err
-				}
+			if kept.isPending {
+				continue
+			}
+			if err := r.copyTo(h, kept); err != nil {
+				return err
+			}
+			if err := h.call("mark_reverted", kept.name, strconv.FormatBool(kept.isReverted)); err != nil {
+				return err
 			}
 		}
 
@@ -168,26 +172,18 @@ func (r *releases) rollBack(to string) error {
 		if wasMissed || r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
 			return r.switchTo(r.live)
 		}
-		earlier := kept.where(func(k KeptRelease) bool { return k.Name < r.live && !k.Pending })
+		earlier := kept.where(func(k KeptRelease) bool { return k.Name < r.live && !k.Pending && !k.Reverted })
 		if len(earlier) == 0 {
 			return errors.New("there is no earlier release")
 		}
 		target = earlier[0]
 	}
-	return r.returnTo(target, kept)
+	return r.returnTo(target)
 }
 
-func (r *releases) returnTo(target KeptRelease, kept history) error {
+func (r *releases) returnTo(target KeptRelease) error {
 	if !target.Live {
 		r.say("Rolling back to release %s", target)
-	}
-	if newer := kept.where(func(k KeptRelease) bool { return k.Name > target.Name }); len(newer) > 0 {
-		r.say("If the rollback succeeds, it deletes these newer releases:")
-		for _, k := range newer {
-			r.say("  %s", k)
-		}
-	}
-	if !target.Live {
 		original, _ := r.source.find(target.Name)
 		err := r.each(func(h *host) error {
 			if err := r.copyTo(h, original); err != nil { // a host that was once down may have kept other releases

@@ -22,7 +22,7 @@ func TestReleaseSortsLastAlthoughTheClockIsBehind(t *testing.T) {
 	}
 }
 
-// Otherwise a rollback after a reboot would go back from the good release, and delete it.
+// Otherwise a rollback after a reboot would go back from the good release.
 func TestDeployIsUnfinishedAlthoughItsBackendHasStopped(t *testing.T) {
 	live, stopped := release{name: "20270101-000000", isRunning: true}, release{name: "20270102-000000", isPending: true}
 	if newReleases(fleetOf(hostAt("192.0.2.1", "", live)), Config{}).hasUnfinishedRelease() {

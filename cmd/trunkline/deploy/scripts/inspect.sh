@@ -21,6 +21,7 @@ list_releases() {
   for dir in /opt/game/releases/[0-9]*/; do
     [ -d "$dir" ] || continue
     name=$(basename "$dir") state=published
+    [ ! -e "$dir/reverted" ] || state=reverted
     [ ! -e "$dir/pending" ] || state=pending
     echo "$name $(cat "$dir/digest" || echo unknown) $state $(systemctl is-active "game@$name" || true)"
   done

@@ -119,8 +119,13 @@ roll_out() {
   cat "$work/report"
 }
 
+# mark_reverted RELEASE true|false records whether a rollback has replaced a release, so that a later one does not return to it unasked.
+mark_reverted() {
+  if [ "$2" = true ]; then touch "$releases/$1/reverted"; else rm -f "$releases/$1/reverted"; fi
+}
+
 # publish RELEASE SERIAL KEEP... serves the release's web client, adopts its variables, and stops the backends of other releases except
-# those in KEEP. It keeps the four published releases before it.
+# those in KEEP. It keeps the four releases before it, and up to four reverted ones that are newer than the oldest of those.
 publish() {
   new=$1
   cd $releases || exit
@@ -132,14 +137,24 @@ publish() {
   cp -rlf "$new/web/." "$new/page"
   adopt_variables "$new"
   enable_backend "$new"
-  rm -f "$new/pending"
+  rm -f "$new/pending" "$new/reverted"
   ln -sfn "releases/$new/page" ../page.new
   mv -T ../page.new ../page
   write_file ../serial 644 "$2"
 
-  earlier=0
+  earlier=0 reverted=0
   for old in $(printf '%s\n' [0-9]* | sort -r); do
+    [[ ! $old > $new ]] || mark_reverted "$old" true
     if [[ " $new ${*:3} " == *" $old "* ]]; then continue; fi
-    if [ -e "$old/pending" ] || [[ $old > $new ]] || ((++earlier > 4)); then remove_release "$old"; else stop_backend "$old"; fi
+    if [ -e "$old/pending" ] || ((earlier == 4)); then
+      remove_release "$old"
+    elif [ ! -e "$old/reverted" ]; then
+      earlier=$((earlier + 1))
+      stop_backend "$old"
+    elif ((++reverted > 4)); then
+      remove_release "$old"
+    else
+      stop_backend "$old"
+    fi
   done
 }
