@@ -141,7 +141,7 @@ func (d *deployment) checkBucket() error {
 		if err == nil || errors.Is(err, errDisconnected) {
 			return h.wrap(err)
 		}
-		err = h.wrap(fmt.Errorf("cannot use %s: %w\nCheck backup-bucket, and that the keys in %s may put, get, list and delete", b, err, d.env.path))
+		err = h.wrap(fmt.Errorf("cannot use %s: %w\nCheck that backup-bucket is private, and that the keys in %s may put, get, list and delete", b, err, d.env.path))
 		if strings.TrimSpace(h.backups.bucketConfig) != strings.TrimSpace(b.config()) {
 			return err
 		}

@@ -1,11 +1,17 @@
 package deploy
 
 import (
+	"bytes"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -62,7 +68,7 @@ func TestBucketKeysReachNeitherBackendsNorOtherServices(t *testing.T) {
 	}
 }
 
-// inBackupSandbox runs commands with the backup's scripts in a directory. Its subdirectory "bucket" stands in for the bucket.
+// inBackupSandbox runs commands with the backup's scripts in a directory. Its subdirectory "bucket" stands in for a private bucket.
 func inBackupSandbox(t *testing.T, commands string) string {
 	testenv.NeedTools(t, "bash", "rclone")
 	dir := t.TempDir()
@@ -71,6 +77,8 @@ func inBackupSandbox(t *testing.T, commands string) string {
 	cmd.Dir, cmd.Stdin = dir, strings.NewReader("set -eu -o pipefail\n"+script("session.sh")+script("backup.sh")+script("bucket.sh")+
 		`backups=$PWD/local bucket_config=$PWD/config unfinished_backup=$PWD/unfinished; mkdir local bucket
 		systemctl() { echo "$*" >>calls; }
+		eval "local_$(declare -f bucket)"
+		bucket() { [[ $bucket_config != */anonymous.conf ]] && local_bucket "$@"; }
 		`+commands)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -90,6 +98,47 @@ func TestBucketKeepsDaysRatherThanFiles(t *testing.T) {
 		got := inBackupSandbox(t, "(cd bucket; touch "+c.expired+c.kept+"); prune_bucket 3 >/dev/null; ls bucket")
 		if got != strings.TrimSpace(c.kept) {
 			t.Errorf("got %s, want %s", got, c.kept)
+		}
+	}
+}
+
+// serveBucket is an S3 server that checks no signature, and lets unsigned requests only get files, if isPublic. It returns the files.
+func serveBucket(t *testing.T, isPublic bool) (address string, files *sync.Map) {
+	files = new(sync.Map)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		content, exists := files.Load(r.URL.Path)
+		isSigned := r.Header.Get("Authorization") != "" || r.URL.Query().Has("X-Amz-Signature")
+		switch {
+		case !isSigned && !(isPublic && exists):
+			w.WriteHeader(http.StatusForbidden)
+		case r.Method == http.MethodPut:
+			body, _ := io.ReadAll(r.Body)
+			files.Store(r.URL.Path, body)
+		case r.Method == http.MethodDelete:
+			files.Delete(r.URL.Path)
+		case exists:
+			http.ServeContent(w, r, "", time.Now(), bytes.NewReader(content.([]byte)))
+		default:
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL + "/saves", files
+}
+
+func TestBackupIsUploadedOnlyToAPrivateBucket(t *testing.T) {
+	for isPublic, want := range map[bool][]string{false: {"/saves/game.example.com/1.tar.gz"}, true: nil} {
+		address, files := serveBucket(t, isPublic)
+		b, err := newBucket(&file{backupBucket: address, domain: "game.example.com"}, variables{accessKeyVariable: "a", secretKeyVariable: "s"}, "")
+		testenv.Check(t, err)
+		out := inBackupSandbox(t, script("bucket.sh")+"bucket_config="+saved(t, b.config())+`
+			echo secret >local/1.tar.gz; (upload_backup 1.tar.gz) || true`)
+		var got []string
+		for name := range files.Range {
+			got = append(got, name.(string))
+		}
+		if !slices.Equal(got, want) || strings.Contains(out, "make the bucket private") != isPublic {
+			t.Errorf("public: %v; the bucket has %q after: %s", isPublic, got, out)
 		}
 	}
 }

@@ -31,16 +31,33 @@ with_bucket() {
 
 # check_bucket NAME tries everything that backups and restores do, with a file of that name.
 check_bucket() {
-  echo "$1" >"$work/$1"
-  bucket copyto --no-check-dest "$work/$1" "bucket:$1"
+  put_private "$1"
   list_bucket >/dev/null
   [ "$(bucket cat "bucket:$1")" = "$1" ] || fail "cannot read a file that was just written"
   bucket deletefile "bucket:$1"
 }
 
+# put_private NAME uploads a file that contains its name, and fails if that can be downloaded without the keys. It downloads with copyto,
+# because cat also needs permission to list.
+put_private() (
+  dir=$(mktemp -d)
+  trap 'rm -rf "$dir"' EXIT
+  echo "$1" >"$dir/sent"
+  bucket copyto --no-check-dest "$dir/sent" "bucket:$1" || exit
+  grep -Ev '^(access_key_id|secret_access_key) ' "$bucket_config" >"$dir/anonymous.conf"
+  bucket_config=$dir/anonymous.conf bucket copyto "bucket:$1" "$dir/received" 2>/dev/null || return 0
+  [ "$(cat "$dir/received" 2>/dev/null)" = "$1" ] || return 0
+  bucket deletefile "bucket:$1" || true
+  fail "anyone can read the bucket's files without credentials, and backups contain the game's secrets; make the bucket private"
+)
+
 list_bucket() { bucket lsf --files-only --include '*.tar.gz' bucket: | sort; }
 
+# upload_backup NAME checks the bucket each time, because its policy may have changed since the deploy.
 upload_backup() {
+  local probe=check-$RANDOM$RANDOM
+  put_private $probe || fail "cannot upload $1 to the bucket"
+  bucket deletefile "bucket:$probe" || true
   bucket copyto --no-check-dest "$backups/$1" "bucket:$1" || fail "cannot upload $1 to the bucket"
   echo "Uploaded $1"
 }
