@@ -31,6 +31,8 @@ type RouteRequest struct {
 	Exclusive   bool     `json:"exclusive,omitempty"`   // closes /room/ and /agent/ to the app's clients
 	// FrameAncestors are the origins, such as https://app.example.com, whose pages may show the rooms of a wildcard in a frame.
 	FrameAncestors []string `json:"frameAncestors,omitempty"`
+	// NotExclusive makes SetRoute send "exclusive": false instead of omitting it. An exclusive route changes only if one of the two is set.
+	NotExclusive bool `json:"-"`
 }
 
 // HostRoute describes a host name of an app: its settings, the state of its certificate, and any advice or warning.
@@ -50,9 +52,17 @@ type RouteList struct {
 }
 
 // SetRoute gives a host to an app, or replaces the host's settings. It fails with [Exists] if another app has the host, a parent
-// domain of it, or a subdomain.
+// domain of it, or a subdomain. It fails with [BadRequest] if an omission would lift a restriction. To remove a route's rules, pass an
+// empty slice instead of nil, and to end its exclusiveness, set NotExclusive.
 func (c *Client) SetRoute(ctx context.Context, app string, req RouteRequest) (r HostRoute, err error) {
-	return r, c.do(ctx, http.MethodPost, appPath(app)+"/routes", nil, req, &r)
+	body := struct {
+		RouteRequest
+		Exclusive *bool `json:"exclusive,omitempty"`
+	}{RouteRequest: req}
+	if req.Exclusive || req.NotExclusive {
+		body.Exclusive = &req.Exclusive
+	}
+	return r, c.do(ctx, http.MethodPost, appPath(app)+"/routes", nil, body, &r)
 }
 
 // Routes returns the host names of an app with their settings and certificate states, or those of all apps if app is empty.

@@ -10,7 +10,7 @@ import (
 // and the webhook's secret.
 type WebhookRequest struct {
 	URL    string   `json:"url"`
-	Kinds  []string `json:"kinds,omitempty"`  // values of Event.Kind; empty for all
+	Kinds  []string `json:"kinds,omitzero"`   // values of Event.Kind; empty for all
 	Secret string   `json:"secret,omitempty"` // default: the webhook's current secret, or a new one
 }
 
@@ -55,7 +55,8 @@ type WebhookData struct {
 	Events  []Event `json:"events"`
 }
 
-// SetWebhook creates or replaces an app's webhook.
+// SetWebhook creates or replaces an app's webhook. It fails with [BadRequest] if Kinds is nil and the webhook is limited to some kinds.
+// To send all kinds again, pass an empty slice.
 func (c *Client) SetWebhook(ctx context.Context, app string, req WebhookRequest) (w Webhook, err error) {
 	return w, c.do(ctx, http.MethodPut, appPath(app)+"/webhook", nil, req, &w)
 }

@@ -140,3 +140,31 @@ func TestWildcardGivesEachRoomAHost(t *testing.T) {
 		t.Error("a deleted wildcard is served")
 	}
 }
+
+func TestOmittingAFieldLiftsNoRestrictionOfARoute(t *testing.T) {
+	_, c := startNode(t)
+	ctx, app := t.Context(), createApp(t, c, "docs").ID
+	const host = "docs.example.com"
+	rules := []string{"query:room"}
+	harness.Check(t, errOf(c.SetRoute(ctx, app, admin.RouteRequest{Host: host, Rules: rules, Exclusive: true})))
+
+	for want, req := range map[string]admin.RouteRequest{
+		`missing "exclusive"`: {Host: "Docs.Example.com", Rules: rules, DefaultRoom: "site"},
+		`missing "rules"`:     {Host: host, DefaultRoom: "site", Exclusive: true},
+	} {
+		if _, err := c.SetRoute(ctx, app, req); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+	list, err := c.Routes(ctx, app)
+	harness.Check(t, err)
+	if kept := list.Routes[0]; !kept.Exclusive || !slices.Equal(kept.Rules, rules) || kept.DefaultRoom != "" {
+		t.Errorf("a rejected request changed the route to %+v", kept)
+	}
+
+	opened, err := c.SetRoute(ctx, app, admin.RouteRequest{Host: host, Rules: []string{}, DefaultRoom: "site", NotExclusive: true})
+	if err != nil || opened.Exclusive || len(opened.Rules) > 0 {
+		t.Errorf("an explicit reset gave %+v, %v", opened, err)
+	}
+	harness.Check(t, errOf(c.SetRoute(ctx, app, admin.RouteRequest{Host: host, DefaultRoom: "home"})))
+}

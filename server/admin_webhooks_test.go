@@ -63,3 +63,19 @@ func TestWebhooksOfAClusterAreLimited(t *testing.T) {
 	replacement := admin.WebhookRequest{URL: anyWebhook.URL, Secret: webhook.NewSecret()}
 	harness.Check(t, errOf(c.SetWebhook(ctx, wire.AppIDOf("1").String(), replacement)))
 }
+
+func TestOmittingItsKindsDoesNotWidenAWebhook(t *testing.T) {
+	_, c := startNode(t)
+	ctx, app := t.Context(), createApp(t, c, "chat").ID
+	harness.Check(t, errOf(c.SetWebhook(ctx, app, admin.WebhookRequest{URL: anyWebhook.URL, Kinds: []string{"joined"}})))
+	if _, err := c.SetWebhook(ctx, app, anyWebhook); err == nil || !strings.Contains(err.Error(), `missing "kinds"`) {
+		t.Errorf("without kinds, got %v", err)
+	}
+	if hook, err := c.Webhook(ctx, app); err != nil || len(hook.Kinds) != 1 {
+		t.Errorf("a rejected request left %+v, %v", hook, err)
+	}
+
+	if hook, err := c.SetWebhook(ctx, app, admin.WebhookRequest{URL: anyWebhook.URL, Kinds: []string{}}); err != nil || len(hook.Kinds) > 0 {
+		t.Errorf("an explicit reset gave %+v, %v", hook, err)
+	}
+}

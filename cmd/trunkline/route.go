@@ -36,13 +36,14 @@ func (c *routeSetCommand) applyTo(route admin.RouteRequest, given []string) admi
 	for _, flag := range given {
 		switch flag {
 		case "room":
-			route.Rules = c.Rules()
+			route.Rules = append([]string{}, c.Rules()...) // nil would count as omitted
 		case "default-room":
 			route.DefaultRoom = c.DefaultRoom
 		case "login":
 			route.Login = c.Login
 		case "exclusive":
 			route.Exclusive = c.Exclusive
+			route.NotExclusive = !c.Exclusive
 		case "frame-ancestors":
 			route.FrameAncestors = c.Origins()
 		}

@@ -49,10 +49,10 @@ func (c *webhookSetCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	return c.print(w, hook, func(t io.Writer) { writeWebhook(t, hook) })
 }
 
-// chooseKinds returns the kinds of events to send, or nil for all.
+// chooseKinds returns the kinds of events to send, or none for all.
 func (c *webhookSetCommand) chooseKinds(ctx context.Context, client *admin.Client, app appID) ([]string, error) {
 	if len(c.Kind) == 1 && strings.EqualFold(c.Kind[0], "all") {
-		return nil, nil
+		return []string{}, nil
 	}
 	if len(c.Kind) > 0 {
 		return c.Kind, nil

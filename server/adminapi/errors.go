@@ -53,3 +53,9 @@ func appChangeError(err error) error {
 	}
 	return converted
 }
+
+// omissionError rejects a request that would lift a restriction by omitting its field. reset is the JSON value that lifts it on purpose.
+func omissionError(field, restriction, reset string) error {
+	return admin.BadRequest.Errorf("missing %q, but %s; repeat that setting to keep it, or send %s to remove it, "+
+		"or use this node's version of the trunkline command", field, restriction, reset)
+}

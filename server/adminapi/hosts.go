@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
@@ -148,12 +149,43 @@ func (h *hostHandler) otherRoutes(route placement.Route) (others []*hostroute.Ro
 	return others
 }
 
-func (h *hostHandler) set(r *http.Request, app wire.AppID, req admin.RouteRequest) (any, error) {
+// routeBody is an admin.RouteRequest that tells an omitted "exclusive" from false.
+type routeBody struct {
+	admin.RouteRequest
+	Exclusive *bool `json:"exclusive"`
+}
+
+// checkOmissions fails if replacing a route would lift a restriction that the body does not mention. The node cannot merge instead,
+// because a client may omit a field in order to reset it.
+func (h *hostHandler) checkOmissions(route placement.Route, body routeBody) error {
+	routes := h.cluster.Table().Routes().All
+	i := slices.IndexFunc(routes, func(r placement.Route) bool { return r.App == route.App && r.Host == route.Host })
+	if i < 0 {
+		return nil
+	}
+
+	current := hostroute.SpecOfRules(routes[i].Rules)
+	_, isWildcard := hostroute.CutWildcard(route.Host) // its only rule is the default
+	switch {
+	case current.Exclusive && body.Exclusive == nil:
+		return omissionError("exclusive", "the route "+route.Host+" is exclusive", "false")
+	case len(current.Rules) > 0 && body.Rules == nil && !isWildcard:
+		return omissionError("rules", "the route "+route.Host+" has rules", "[]")
+	}
+	return nil
+}
+
+func (h *hostHandler) set(r *http.Request, app wire.AppID, body routeBody) (any, error) {
+	req := body.RouteRequest
+	req.Exclusive = body.Exclusive != nil && *body.Exclusive
 	route, err := h.parse(r, app, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRouteLevel(route, h.cluster.Table().Level()); err != nil {
+	if err := h.cluster.Barrier(r.Context()); err != nil { // a stale table could lack a restriction
+		return nil, apiError(err)
+	}
+	if err := cmp.Or(checkRouteLevel(route, h.cluster.Table().Level()), h.checkOmissions(route, body)); err != nil {
 		return nil, err
 	}
 

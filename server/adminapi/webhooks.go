@@ -78,6 +78,8 @@ func (h *appHandler) setWebhook(r *http.Request, id wire.AppID, req admin.Webhoo
 	switch err := hook.Check(); {
 	case err != nil:
 		return nil, admin.BadRequest.Errorf("%v", err)
+	case req.Kinds == nil && len(previous.Kinds) > 0:
+		return nil, omissionError("kinds", "the webhook is limited to "+strings.Join(previous.Kinds, ","), "[]")
 	case !IsListed(h.cluster.Table(), app):
 		return nil, admin.NotFound.Errorf("app %.12s does not exist or is unlisted; create it with 'trunkline apps create'", app)
 	case h.cluster.Table().Level() < webhookLevel:
