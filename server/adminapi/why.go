@@ -57,6 +57,10 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	})
 	reports, withoutReport := askAll(r.Context(), h.cluster.Nodes(), methodRoomReport, f)
 	listing.Wait()
+	byNode := map[string]roomReport{}
+	for _, report := range reports {
+		byNode[report.Node] = report
+	}
 
 	id := roomID(f.App, f.Room)
 	out := admin.RoomExplanation{Room: admin.Room{App: f.App.String(), Room: id.String(), Status: "removed"}, Sessions: []admin.SessionPath{}}
@@ -67,55 +71,14 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 		out.Room = h.describeRoom(f.App, id, row)
 	}
 
-	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
-	byNode := map[string]roomReport{}
-	var records []processes.Record
-	for _, report := range reports {
-		histories = append(histories, report.History)
-		byNode[report.Node] = report
-		records = append(records, report.Processes)
+	if err := h.addHistory(&out, f, reports); err != nil {
+		return nil, err
 	}
-	out.RoomHistory = history.Merge(histories)
-	if len(out.Assignments) == 0 && out.Room.Alarm == nil {
-		if h.cluster.Table().AwaitsStore(f.App, id) {
-			return nil, admin.NotFound.Errorf("room %q has no history, and cannot open, because no backend has the app's store; "+
-				"see 'trunkline backends', and correct their store or run 'trunkline apps adopt-store BACKEND'", f.Room)
-		}
-		return nil, roomWithoutHistory(f.Room)
-	}
-	if out.Assignments == nil { // an unloaded room can outlast its history
-		out.Assignments = []admin.Assignment{}
-	}
-
-	out.Room.Failing = history.RepeatedFailure(out.Assignments, time.Now())
-	for _, report := range reports {
-		roomNote{Name: report.Name, Failing: report.Failing}.addTo(&out.Room)
-	}
-	processes.Merge(&out, records)
 	if admin.CallerOf(r).ReadOnly { // a share link shows no game data
 		processes.RemoveOutput(&out)
 	}
-
-	// Replace the table's reminder with the alarm that the room has reported to its owner node, if it has. A report of 0 means no alarm.
-	switch at := byNode[out.Room.NodeID].Alarm; {
-	case at == nil:
-	case *at == 0:
-		out.Room.Alarm = nil
-	default:
-		out.Room.Alarm = &admin.RoomAlarm{Time: time.UnixMilli(*at).UTC(), Reminder: out.Room.Alarm != nil}
-	}
-	if alarm := out.Room.Alarm; alarm != nil {
-		for _, report := range reports {
-			alarm.Failure = cmp.Or(alarm.Failure, report.WakeFailure)
-		}
-	}
-
-	out.Waiting = byNode[out.Room.NodeID].Waiting // the owner node is nearest to the cause
-	for _, report := range reports {
-		out.Waiting = cmp.Or(out.Waiting, report.Waiting)
-	}
-	out.Activity = byNode[out.Room.NodeID].Activity
-	explainProbation(out.Waiting, out.Room.Suspect)
+	addAlarm(&out.Room, byNode[out.Room.NodeID], reports)
+	addWait(&out, byNode[out.Room.NodeID], reports)
 
 	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
 	for _, s := range sessions {
@@ -126,6 +89,60 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	out.Unresponsive = slices.Compact(slices.Sorted(slices.Values(append(withoutSessions, withoutReport...))))
 	out.Retries = h.explainRetries(r, f.App, id)
 	return out, nil
+}
+
+// addHistory adds the room's name, former backends, processes and failures. It fails if the room has neither a history nor an alarm.
+func (h *roomHandler) addHistory(out *admin.RoomExplanation, f sessionFilter, reports []roomReport) error {
+	id := roomID(f.App, f.Room)
+	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
+	var records []processes.Record
+	for _, report := range reports {
+		histories = append(histories, report.History)
+		records = append(records, report.Processes)
+	}
+	out.RoomHistory = history.Merge(histories)
+	if len(out.Assignments) == 0 && out.Room.Alarm == nil {
+		if h.cluster.Table().AwaitsStore(f.App, id) {
+			return admin.NotFound.Errorf("room %q has no history, and cannot open, because no backend has the app's store; "+
+				"see 'trunkline backends', and correct their store or run 'trunkline apps adopt-store BACKEND'", f.Room)
+		}
+		return roomWithoutHistory(f.Room)
+	}
+	out.Assignments = emptyIfNil(out.Assignments) // an unloaded room can outlast its history
+
+	out.Room.Failing = history.RepeatedFailure(out.Assignments, time.Now())
+	for _, report := range reports {
+		roomNote{Name: report.Name, Failing: report.Failing}.addTo(&out.Room)
+	}
+	processes.Merge(out, records)
+	return nil
+}
+
+// addAlarm replaces the table's reminder with the alarm that the room has reported to its owner node, if it has, and adds why the room
+// fails to wake.
+func addAlarm(room *admin.Room, owner roomReport, reports []roomReport) {
+	switch at := owner.Alarm; {
+	case at == nil:
+	case *at == 0:
+		room.Alarm = nil
+	default:
+		room.Alarm = &admin.RoomAlarm{Time: time.UnixMilli(*at).UTC(), Reminder: room.Alarm != nil}
+	}
+	if alarm := room.Alarm; alarm != nil {
+		for _, report := range reports {
+			alarm.Failure = cmp.Or(alarm.Failure, report.WakeFailure)
+		}
+	}
+}
+
+// addWait adds what the room waits for, and its activity.
+func addWait(out *admin.RoomExplanation, owner roomReport, reports []roomReport) {
+	out.Waiting = owner.Waiting // the owner node is nearest to the cause
+	for _, report := range reports {
+		out.Waiting = cmp.Or(out.Waiting, report.Waiting)
+	}
+	out.Activity = owner.Activity
+	explainProbation(out.Waiting, out.Room.Suspect)
 }
 
 func (h *roomHandler) reportRoom(ctx context.Context, f sessionFilter) roomReport {
