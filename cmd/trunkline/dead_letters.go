@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,12 +72,24 @@ func writeDeadLetters(t io.Writer, room string, letters admin.DeadLetters, now t
 		writeRow(t, fmt.Sprintf("  %d more follow.", hidden))
 	}
 
+	writeRow(t, "  To send one again: trunkline rooms dead-letters --resend NUMBER "+roomArgument(room))
+	writeRow(t, "  To delete one: trunkline rooms dead-letters --discard NUMBER "+roomArgument(room))
+}
+
+// writeUnknownLetters tells how to find the dead letters of an unloaded room, of which the cluster keeps no record.
+func writeUnknownLetters(t io.Writer, room string, e admin.RoomExplanation) {
+	isUnloaded := slices.Contains([]string{"resting", "removed", "free"}, e.Room.Status)
+	if isUnloaded && e.Retries == nil {
+		writeRow(t, "Only its store knows whether it has dead letters. To load it and list them: trunkline rooms dead-letters "+roomArgument(room))
+	}
+}
+
+func roomArgument(room string) string {
 	name := quoteRoom(room, "ROOM")
 	if strings.HasPrefix(room, "-") {
-		name = "-- " + name
+		return "-- " + name
 	}
-	writeRow(t, "  To send one again: trunkline rooms dead-letters --resend NUMBER "+name)
-	writeRow(t, "  To delete one: trunkline rooms dead-letters --discard NUMBER "+name)
+	return name
 }
 
 // describeLetterReason prints no text of the backend. It treats an unknown reason as "unreachable", which is the cautious reading.

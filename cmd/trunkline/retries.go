@@ -51,7 +51,7 @@ func describeRetryTime(at, now time.Time) string {
 
 func writeRetries(t io.Writer, name string, retries admin.RoomRetries, now time.Time) {
 	if retries.Error != "" {
-		writeRow(t, "Whether a post or its alarm is stuck is unknown: "+retries.Error+".")
+		writeRow(t, "Its stuck posts, dead letters and alarm failures are unknown: "+retries.Error+".")
 	}
 	if a := retries.Alarm; a != nil {
 		writeRow(t, fmt.Sprintf("Its alarm has been failing %s, and is tried again. Failures: %d. See the backend's log.",

@@ -59,6 +59,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t, describeSuspect(*e.Room.Suspect))
 	}
 	writeReminder(t, name, e, now)
+	writeUnknownLetters(t, name, e)
 
 	switch i := e.Incomplete; {
 	case i != nil && i.Reason == admin.IncompleteLimit:

@@ -59,3 +59,25 @@ SESSION  USER  TRANSPORT  PATH                      ROUND TRIP
 		t.Errorf("error %v, output:\n%s", err, term.out.String())
 	}
 }
+
+func TestRoomsWhyDoesNotImplyThatAnUnloadedRoomHasNoDeadLetters(t *testing.T) {
+	for _, tc := range []struct {
+		status   string
+		retries  *admin.RoomRetries
+		wantHint bool
+	}{
+		{"resting", nil, true},
+		{"removed", nil, true},
+		{"free", nil, true},
+		{"resting", &admin.RoomRetries{}, false}, // the room has responded
+		{"firm", nil, false},
+	} {
+		var out strings.Builder
+		e := admin.RoomExplanation{Room: admin.Room{Status: tc.status}, Retries: tc.retries}
+		e.Assignments = []admin.Assignment{{BackendName: "a", Cause: admin.CauseReleased}}
+		writeExplanation(&out, "-bag", e, time.Now())
+		if strings.Contains(out.String(), "trunkline rooms dead-letters -- -bag\n") != tc.wantHint {
+			t.Errorf("%+v: got\n%s", tc, &out)
+		}
+	}
+}
