@@ -242,7 +242,7 @@ type appData struct {
 	store               wire.StoreID
 	storeGeneration     uint32
 	memos               map[wire.RoomID]memo
-	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo; only snapshots read it
+	hasRoomsWithoutMemo bool // the app's store may have rooms that have no memo; only nodes of 0.8.0 use it, from our snapshots
 	scans               map[wire.StoreID]Scan
 
 	homes map[wire.RoomID]homeRecord
