@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -22,7 +23,7 @@ import (
 
 type agentCommand struct {
 	URL            string          `arg:"" name:"url" help:"URL of the server, such as http://localhost:3000 or ws://localhost:3000/rooms/{room}. {room} stands for the room's name. With a command, the port must be {port}."`
-	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
+	AppSecretFile  string          `help:"File (mode 0600) with the app secret, or - for standard input. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
 	Node           []string        `help:"Tunnel addresses of one or more nodes, or URLs of their client ports, such as wss://edge.example.com." placeholder:"HOST:PORT|URL" default:"localhost:7147"`
 	LearnNodes     bool            `help:"Whether to also try the other nodes that a directly reached node announces." default:"true" negatable:""`
 	StayAtNode     bool            `help:"Whether to stay at a far node. By default, the agent moves to the nearest one once that has been ready for a while."`
@@ -55,7 +56,7 @@ func (c *agentCommand) Run(ctx context.Context, w *cli, parsed *kong.Context) er
 		return err
 	}
 
-	backend, err := c.backendConfig()
+	backend, err := c.backendConfig(w.stdin)
 	if err != nil {
 		return err
 	}
@@ -116,7 +117,7 @@ func awaitStop(ended <-chan error, signals <-chan os.Signal) error {
 	}
 }
 
-func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
+func (c *agentCommand) backendConfig(stdin io.Reader) (sdk.BackendConfig, error) {
 	cfg := sdk.BackendConfig{Addrs: c.Node, FixedAddrs: !c.LearnNodes, StayAtNode: c.StayAtNode, BackendName: c.Name, Version: c.BackendVersion}
 	if len(c.Name) > wire.MaxBackendName {
 		return cfg, usageErrorf("invalid --name %.64q: must be at most %d bytes", c.Name, wire.MaxBackendName)
@@ -149,7 +150,7 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	if c.AppSecretFile == "" && !allLoopback {
 		return cfg, usageErrorf("--app-secret-file is required for a remote --node; get a secret with 'trunkline apps create'")
 	}
-	file, err := c.read("--app-secret-file", c.AppSecretFile)
+	file, err := c.readSecret(stdin)
 	if err != nil {
 		return cfg, err
 	}
@@ -168,4 +169,13 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 		cfg.RootCAs, err = loadCertPool("--ca", c.CA)
 	}
 	return cfg, err
+}
+
+// readSecret reads --app-secret-file. Standard input can supply a file that the agent's user, and so a room's process, cannot open.
+func (c *agentCommand) readSecret(stdin io.Reader) (secretFile, error) {
+	if c.AppSecretFile != "-" {
+		return c.read("--app-secret-file", c.AppSecretFile)
+	}
+	secret, err := usertext.ReadSecretInput(stdin)
+	return c.selectForm(secretFile{secret, "standard input"}, err)
 }

@@ -144,7 +144,10 @@ type rawSecretFlag struct {
 
 // read reads the secret in a file. With --raw-secret, it takes the file's raw bytes as the secret instead of its clean text.
 func (r rawSecretFlag) read(flag, path string) (secretFile, error) {
-	f, err := readSecretFile(flag, path)
+	return r.selectForm(readSecretFile(flag, path))
+}
+
+func (r rawSecretFlag) selectForm(f secretFile, err error) (secretFile, error) {
 	if r.RawSecret && f.Raw != "" {
 		f.Text, err = f.Raw, nil
 	}

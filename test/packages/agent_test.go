@@ -22,6 +22,7 @@ type roomProcess struct {
 	PID, UID, Score int
 	Env             string
 	CanMount        bool
+	Readable        []string // the files with the agent's secret that the process can open
 }
 
 func (s *server) askRoom(path string) (p roomProcess) {
@@ -43,7 +44,7 @@ func TestAgentOfThePackageKeepsItsRoomsUntilItIsRemoved(t *testing.T) {
 	const install = "dpkg --install --ignore-depends=ca-certificates --no-triggers /opt/package.deb"
 	host.install(deb, "/opt/package.deb")
 	host.install("testdata/room.cjs", "/opt/room.cjs")
-	host.run("mount --make-rshared /") // credentials need it, and systemd does it only outside containers
+	host.run("mount --make-rshared /") // systemd does it only outside containers
 	host.run(install)
 	if units := host.run("systemctl list-units --all --no-legend 'trunkline-agent*'; find /etc/systemd -name 'trunkline-agent*'"); units != "" {
 		t.Errorf("the installation has started or enabled:\n%s", units)
@@ -86,6 +87,9 @@ func (s *server) checkAgentService(room roomProcess) {
 	}
 	if strconv.Itoa(room.UID) != s.run("id -u trunkline-agent") || strings.Contains(room.Env, "dev-secret") || strings.Contains(room.Env, "/credentials") {
 		t.Errorf("the room has the wrong user, or inherits the secret: %+v", room)
+	}
+	if len(room.Readable) > 0 {
+		t.Errorf("the room can read the secret in %q", room.Readable)
 	}
 	const tryMount = "setpriv --reuid=nobody --regid=nogroup --clear-groups unshare --map-root-user --mount mount -t tmpfs none /mnt"
 	if worksOutside := s.machine.Command(strings.Fields(tryMount)...).Run() == nil; worksOutside && !room.CanMount {

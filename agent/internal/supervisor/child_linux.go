@@ -26,6 +26,10 @@ func startChild(p Program, cmd *exec.Cmd) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// The program runs as the caller's user, so it could read the caller's memory and environment in /proc. An exec resets the flag.
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // a sandbox may forbid prctl
+
 	cmd.Path = path
 	cmd.Args = []string{processName}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals reach only the parent

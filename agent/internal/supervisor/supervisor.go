@@ -4,7 +4,8 @@
 // all when the program exits or the caller dies. The caller's main function must begin with Main, which takes over that
 // copy. Other Unix systems only signal the program's process group, and Windows only kills the program itself.
 //
-// On Linux, a Tree also measures and limits its memory, and makes the kernel's OOM killer choose it before the caller.
+// On Linux, a Tree also measures and limits its memory, and makes the kernel's OOM killer choose it before the caller. Start also makes
+// the caller non-dumpable, which hides its memory and environment from the program, and disables its core dumps.
 //
 // Each Tree owns its goroutines, which end before Done is closed.
 package supervisor

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,6 +28,16 @@ func TestMain(m *testing.M) {
 		p := program("parent", "daemon")
 		p.TempDir = os.Args[3]
 		_, _ = Start(p, os.Stdout)
+	case "secretive caller":
+		tree, _ := Start(program("reader", strconv.Itoa(os.Getpid())), os.Stdout)
+		<-tree.Done()
+		syscall.Exit(0)
+	case "reader":
+		for _, file := range []string{"environ", "mem"} {
+			_, err := os.Open("/proc/" + os.Args[3] + "/" + file)
+			fmt.Println(file, "denied:", os.IsPermission(err))
+		}
+		syscall.Exit(0)
 	case "parent":
 		spawn(os.Args[3])
 	case "script": // its child stays in the session
@@ -236,6 +247,18 @@ func TestDaemonEndsWithAKilledCallerThatIsNotRoot(t *testing.T) {
 	out.rest()
 	if _, err := os.Stat(file.Name()); err == nil {
 		t.Error("the temporary file remains")
+	}
+}
+
+func TestProgramCannotReadItsCaller(t *testing.T) {
+	p := program("secretive caller")
+	caller := &exec.Cmd{Path: p.Path, Args: p.Args, Dir: "/"}
+	if os.Getuid() == 0 { // root can read any process
+		caller.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	}
+	out, err := caller.Output()
+	if want := "environ denied: true\nmem denied: true\n"; err != nil || string(out) != want {
+		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
 }
 

@@ -2,6 +2,7 @@ package usertext
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"unicode/utf8"
 
@@ -30,7 +31,19 @@ func ReadSecret(path string) (Secret, error) {
 	if err != nil {
 		return Secret{}, err
 	}
+	return parseSecret(path, data)
+}
 
+// ReadSecretInput is like [ReadSecret] for a secret on standard input.
+func ReadSecretInput(stdin io.Reader) (Secret, error) {
+	data, err := io.ReadAll(io.LimitReader(stdin, maxSecretFileBytes)) // a node rejects a far shorter secret
+	if err != nil {
+		return Secret{}, err
+	}
+	return parseSecret("standard input", data)
+}
+
+func parseSecret(path string, data []byte) (Secret, error) {
 	text, err := Clean(data)
 	s := Secret{Text: Trim(text), Raw: strings.TrimSpace(string(data)), Bytes: string(data)}
 	if !utf8.ValidString(text) && !strings.HasPrefix(s.Raw, bom) { // random bytes resemble line ends only by chance
