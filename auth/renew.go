@@ -8,7 +8,7 @@ import (
 
 // VerifyGuest returns the user of a token that may be renewed: one that a node has issued as renewable to a guest of the app, however long
 // ago. Accounts and apps' own tokens are excluded, because their issuers decide how long a user stays logged in. Any error is a [Refusal].
-// It is RefusedKey only if the key of the issuing node is unknown.
+// It is RefusedKey only if the key of the issuing node is unknown, as is that of another cluster.
 func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	if token == "" || len(token) > MaxToken {
 		return Identity{}, t.refuse(RefusedSize)
@@ -41,8 +41,11 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 func (t *Tokens) renewalKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
 	c.kid, _ = token.Header["kid"].(string)
-	if c.kid == "" || c.Issuer != t.cfg.Issuer {
+	if c.kid == "" || c.Issuer == "" {
 		return nil, RefusedClaims
+	}
+	if c.Issuer != t.cfg.Issuer {
+		return nil, RefusedKey
 	}
 	key, ok := t.cfg.Renewing(c.kid)
 	if !ok || len(key) != ed25519.PublicKeySize {

@@ -48,7 +48,7 @@ func TestOnlyANodesGuestIsRenewable(t *testing.T) {
 		"an app's token":               {guest(rig.first, "n1.1", "iss", nil), RefusedClaims},
 		"an app that poses as a node":  {guest(rig.first, "n1.1"), RefusedSignature},
 		"another app":                  {guest(rig.key, "n1.1", "aud", otherApp), RefusedClaims},
-		"another cluster":              {guest(rig.key, "n1.1", "iss", "other"), RefusedClaims},
+		"another cluster":              {guest(rig.key, "n1.1", "iss", "other"), RefusedKey},
 		"an unknown key":               {guest(rig.key, "n2.1"), RefusedKey},
 		"no expiry":                    {guest(rig.key, "n1.1", "exp", nil), RefusedClaims},
 		"no user":                      {guest(rig.key, "n1.1", "id", nil), RefusedClaims},

@@ -218,7 +218,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
-		Keys: n.tokenKeys().all, Slots: p.slots, Load: p.load, IsServed: p.uptime.IsServed,
+		Keys: n.tokenKeys().all, Slots: p.slots, Load: p.load, IsServed: p.uptime.IsServed, HasBackend: p.uptime.HasBackend,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certs.DevHash

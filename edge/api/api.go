@@ -50,6 +50,8 @@ type Config struct {
 	LoginsPerSecond float64
 	// ExemptLoopback exempts loopback addresses from LoginsPerSecond.
 	ExemptLoopback bool
+	// IsDevelopment means that nobody restores this cluster, so another cluster's tokens never become valid.
+	IsDevelopment bool
 }
 
 // API is the http.Handler for all endpoints of a node's public HTTP API. New sets its fields, and each part is safe for concurrent use.
@@ -80,7 +82,7 @@ func clientAddr(r *http.Request) netip.Addr {
 func New(cfg Config, deps Deps) (*API, error) {
 	if deps.Admitter == nil || deps.Tokens == nil || deps.Providers == nil || deps.Logins == nil || deps.Apps == nil || deps.Rooms == nil ||
 		deps.Keys == nil || deps.Ready == nil || deps.IsServed == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil ||
-		deps.ClientJS == nil || deps.AutoJS == nil {
+		deps.HasBackend == nil || deps.ClientJS == nil || deps.AutoJS == nil {
 		return nil, errors.New("api: Deps lacks a required field")
 	}
 	cfg.LoginsPerSecond = cmp.Or(cfg.LoginsPerSecond, DefaultLogins)

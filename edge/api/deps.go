@@ -135,6 +135,8 @@ type Deps struct {
 
 	// IsServed reports whether a backend serves the app and can commit its rooms. It may block for several seconds.
 	IsServed func(context.Context, wire.AppID) bool
+	// HasBackend reports whether the app has a backend that could run its rooms. It does not block.
+	HasBackend func(wire.AppID) bool
 
 	// ClientJS and AutoJS return the JavaScript that is served at /trunkline.js and /auto.js. Each is called once, at its first request.
 	ClientJS, AutoJS func() []byte

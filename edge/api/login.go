@@ -127,11 +127,15 @@ func loginDisabled(config *auth.LoginConfig, method string) *problem {
 }
 
 // renewableGuest verifies the guest token of a renewal request, and returns its user. It fails if the token is invalid, or if that user is
-// banned or deleted. If the token's signing key is refused while the node is not ready, the error is the temporary problemNotReady.
+// banned or deleted. An unknown signing key gets a temporary error while the node is not ready, or the app has no usable backend.
 func (a *API) renewableGuest(r *http.Request, app wire.AppID) (auth.Identity, error) {
 	id, err := a.deps.Tokens.VerifyGuest(app.String(), requestCredential(r))
 	if errors.Is(err, auth.RefusedKey) && a.deps.Ready() != nil { // this node's table may lack a new key
 		return id, problemNotReady
+	}
+	// This may be a blank cluster that awaits its restore. A new identity would be of no use without a backend.
+	if errors.Is(err, auth.RefusedKey) && !a.cfg.IsDevelopment && !a.deps.HasBackend(app) {
+		return id, problemNoBackend
 	}
 	if err != nil {
 		return id, problemNotRenewable

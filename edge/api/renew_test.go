@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const renewable = `{"renewable": true}`
@@ -101,6 +102,18 @@ type tokensWithoutKeys struct{ Tokens }
 
 func (tokensWithoutKeys) VerifyGuest(_, _ string) (auth.Identity, error) {
 	return auth.Identity{}, auth.RefusedKey
+}
+
+func TestClusterThatMayAwaitItsRestoreEndsNoLogin(t *testing.T) {
+	newBlankAPI := func(isDevelopment bool) *testAPI {
+		return newTestAPI(t, func(c *Config, d *Deps) {
+			c.IsDevelopment = isDevelopment
+			d.Tokens = tokensWithoutKeys{d.Tokens}
+			d.HasBackend = func(wire.AppID) bool { return false }
+		})
+	}
+	checkResponse(t, "serve", newBlankAPI(false).renew("token", ""), 503, "no_backend")
+	checkResponse(t, "dev", newBlankAPI(true).renew("token", ""), 401, "not_renewable")
 }
 
 func TestNodeThatMayLackAKeyEndsNoLogin(t *testing.T) {

@@ -102,8 +102,11 @@ func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 // if its app has no backend.
 func (n *Node) WrapTokens(tokens entrance.Tokens) entrance.Tokens { return warningTokens{tokens, n} }
 
-// ConfigureAPI exempts loopback addresses from the rate limit on logins.
-func (n *Node) ConfigureAPI(cfg *api.Config) { cfg.ExemptLoopback = true }
+// ConfigureAPI exempts loopback addresses from the rate limit on logins, and marks the cluster as one for development.
+func (n *Node) ConfigureAPI(cfg *api.Config) {
+	cfg.ExemptLoopback = true
+	cfg.IsDevelopment = true
+}
 
 // ConfigureClients exempts loopback clients from the limits, warns of connections to the wrong port, redirects local browsers from "/" to
 // the console, and adds the simulated bad network. With --room or --default-room, it also applies the dev app's route to hosts that have

@@ -85,6 +85,9 @@ func (c *Checker) IsServed(ctx context.Context, app wire.AppID) bool {
 	return c.verdicts.get(ctx, app, func() bool { return c.search(app) })
 }
 
+// HasBackend reports whether a backend could run an app's rooms, without probing it.
+func (c *Checker) HasBackend(app wire.AppID) bool { return len(c.backendsOf(app)) > 0 }
+
 // search probes one backend after another. It reads the table again for each, because a deploy may replace all backends meanwhile.
 func (c *Checker) search(app wire.AppID) bool {
 	var calls sync.WaitGroup
