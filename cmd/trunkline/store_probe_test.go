@@ -36,6 +36,21 @@ func TestStoreProbeFindsTheBackendsOfOtherClusters(t *testing.T) {
 	}
 }
 
+// Proves rule 39.6.
+func TestStoreProbeFindsAnOwnerWhoseBackendsAreStopped(t *testing.T) {
+	t.Parallel()
+	dir := newStoreWithARoom(t)
+	runStore(t, exitOK, dir, "probe", "--except", staging)
+
+	mark := "00000007 " + strings.Repeat("c", 32) + " 1 " + production + "\n"
+	testenv.Check(t, store.Dir(dir).Create(t.Context(), "store", "cluster-0000000001", []byte(mark)))
+	for _, other := range []string{staging, ""} {
+		expectMatch(t, runStore(t, exitFailed, dir, "probe", "--except", other), "belongs to the cluster aaaaaaaaaaaa.*set-aside")
+	}
+	runStore(t, exitOK, dir, "probe", "--except", production)
+	runStore(t, exitOK, dir, "probe")
+}
+
 // Rule 39.9: A store moves only after its backends have stopped.
 func TestMoveLeavesAStoreInUseAlone(t *testing.T) {
 	t.Parallel()
