@@ -97,8 +97,8 @@ func (n *Node) Table() *placement.Table { return n.table }
 // Nodes returns the peers.Set with which this node calls the cluster's nodes, and serves their calls.
 func (n *Node) Nodes() *peers.Set { return n.peers }
 
-// WaitJoined waits until the node holds a lease that appears in the local table. LeaseID, Lease and MACKey are valid afterwards. It fails
-// if ctx ends or the node stops first.
+// WaitJoined waits until the node holds a lease that appears in the local table. LeaseID, Lease, ClusterID and MACKey are valid
+// afterwards. It fails if ctx ends or the node stops first.
 func (n *Node) WaitJoined(ctx context.Context) error {
 	select {
 	case <-n.joined:
@@ -120,6 +120,9 @@ func (n *Node) Lease() placement.Lease {
 	}
 	return placement.Lease{}
 }
+
+// ClusterID returns the ID in the node's state file, which all members share.
+func (n *Node) ClusterID() wire.ClusterID { return wire.ClusterID(n.state.get().Cluster.ID) }
 
 // MACKey returns the cluster's key for signing anonymous IDs.
 func (n *Node) MACKey() [32]byte { return n.table.MACKey() }

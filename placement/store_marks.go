@@ -1,11 +1,6 @@
 package placement
 
-import (
-	"crypto/sha256"
-	"slices"
-
-	"github.com/trunkline-edge/trunkline/wire"
-)
+import "github.com/trunkline-edge/trunkline/wire"
 
 // StoreMarksLevel is the feature level from which the table has the generation of each app's store, and the faults of backends' stores.
 const StoreMarksLevel = 8
@@ -91,17 +86,12 @@ func (b Backend) LacksStore(appStore wire.StoreID) bool {
 	return b.StoreFault != wire.StoreSound || appStore != 0 && b.Store != appStore
 }
 
-// StoreTerms returns the terms for an app's backends, without the flags that depend on the node.
+// StoreTerms returns the terms for an app's backends, without the flags and the cluster ID, which the node adds.
 func (t *Table) StoreTerms(app wire.AppID) wire.StoreTerms {
 	c, done := t.readLock()
 	defer done()
 
-	// The MAC key is the only random value that a restore and a recovery keep.
-	id := sha256.Sum256(slices.Concat([]byte("trunkline cluster ID\x00"), c.macKey[:], app[:]))
-	terms := wire.StoreTerms{
-		Cluster: wire.ClusterID(id[:]), Incarnation: c.cluster.Incarnation, ClusterGeneration: c.cluster.Generation,
-		Horizon: wire.BackendID(c.index),
-	}
+	terms := wire.StoreTerms{Incarnation: c.cluster.Incarnation, ClusterGeneration: c.cluster.Generation, Horizon: wire.BackendID(c.index)}
 	e := c.appIndex.find(app)
 	if e == nil {
 		return terms

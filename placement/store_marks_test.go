@@ -66,15 +66,6 @@ func TestStoreReportsNeedTheirLevel(t *testing.T) {
 	}
 }
 
-func TestClusterKeepsItsIDThroughARecovery(t *testing.T) {
-	w := newNeedsFixture(t, StoreMarksLevel)
-	before := w.table.StoreTerms(appA)
-	w.mustApply(&Recover{Generation: before.ClusterGeneration + 1, Incarnation: [16]byte{9, 9}, At: 1})
-	if after := w.table.StoreTerms(appA); after.Cluster != before.Cluster || after.Incarnation == before.Incarnation {
-		t.Errorf("the terms went from %+v to %+v", before, after)
-	}
-}
-
 func TestTermsDeclareNoLiveBackendGone(t *testing.T) {
 	w := newNeedsFixture(t, StoreMarksLevel)
 	var last wire.BackendID

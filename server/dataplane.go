@@ -151,6 +151,7 @@ func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
 func (n *node) initRouter(p *dataPlane) (err error) {
 	s := n.cfg
 	cfg := edge.Default()
+	cfg.Cluster = n.cluster.ClusterID()
 	cfg.Region = s.Region
 	cfg.OpenApps = s.Apps == "open"
 	cfg.BackendWait = s.BackendWait.Duration()

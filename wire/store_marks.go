@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
@@ -34,8 +36,14 @@ type StoreHint struct {
 // Prefix returns the incarnation's first four bytes.
 func (i Incarnation) Prefix() uint32 { return binary.BigEndian.Uint32(i[:]) }
 
-// ClusterID identifies a cluster through all its incarnations. Each app gets its own, so that apps cannot share a store.
+// ClusterID identifies a cluster through all its incarnations. A snapshot lacks it, so a restore into a new data directory gets a new one.
 type ClusterID [16]byte
+
+// ForApp derives the ID with which an app marks its store, so that apps cannot share one.
+func (c ClusterID) ForApp(app AppID) ClusterID {
+	sum := sha256.Sum256(slices.Concat([]byte("trunkline cluster ID\x00"), c[:], app[:]))
+	return ClusterID(sum[:])
+}
 
 // MaxLiveBackends is the most IDs in StoreTerms.Live that fit into a frame.
 const MaxLiveBackends = 120
@@ -47,7 +55,7 @@ type StoreTerms struct {
 	IsDevelopment bool // the cluster owns no store, and uses only those without an owner
 	Adopt         bool // an operator has told the backend to take its store, whatever its mark
 
-	Cluster           ClusterID
+	Cluster           ClusterID // from ForApp
 	Incarnation       Incarnation
 	ClusterGeneration uint32 // rises with each restore and recovery
 

@@ -35,7 +35,7 @@ func TestOfflineCommandsPrintTablesAndJSON(t *testing.T) {
 	for _, tc := range []struct{ args, text, keys string }{
 		{"snapshot inspect " + snapshot, "apps      1\n", snapshotKeys},
 		{"recover --yes --data-dir " + dir, "recovered  n1, generation", "cluster nodeId serverId term lastIndex generation newGeneration"},
-		{"snapshot restore " + snapshot + " --yes --data-dir " + dir, restartHint, snapshotKeys + " nodeId newGeneration"},
+		{"snapshot restore " + snapshot + " --yes --data-dir " + dir, restartHint + "\n" + adoptHint, snapshotKeys + " nodeId newGeneration"},
 	} {
 		term := newTestCLI("")
 		if status := runCLI(t, term, strings.Fields(tc.args)...); status != exitOK || !strings.Contains(term.out.String(), tc.text) {

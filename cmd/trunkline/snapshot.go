@@ -157,6 +157,11 @@ func inspectSnapshot(path string) (snapshotOutput, error) {
 
 const restartHint = "Next: start this node without --join or --bootstrap-expect, then the others with --join. They will copy its table."
 
+const (
+	storesWarning = "If the directory belongs to a cluster, this node takes over that cluster's stores. For a drill, restore into a new directory."
+	adoptHint     = "If backends then show foreign-store, run 'trunkline apps adopt-store BACKEND' for each app. In a drill, use a copy of the store."
+)
+
 type dataDirFlag struct {
 	DataDir string `help:"Data directory of the stopped node." placeholder:"DIR" required:""`
 }
@@ -226,7 +231,7 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 	}
 
 	warning := fmt.Sprintf("This replaces the table in %s with %s (index %d, %d rooms) and starts a new cluster generation. Other nodes must copy the new table when they rejoin.", c.DataDir, c.File, out.Index, out.Rooms)
-	if err := c.confirm(w, strings.TrimSpace(warning+" "+describeRestoreRisks(planned)), "restore", "restore"); err != nil {
+	if err := c.confirm(w, strings.TrimSpace(warning+" "+storesWarning+" "+describeRestoreRisks(planned)), "restore", "restore"); err != nil {
 		return err
 	}
 
@@ -267,6 +272,7 @@ func writeRestoreRows(t io.Writer, dir string, done cluster.RestoreReport) {
 	}
 	writeRow(t, "Invites are cancelled. User names and usage are not in a snapshot: they stay in logins.db and usage.db.")
 	writeRow(t, restartHint)
+	writeRow(t, adoptHint)
 }
 
 type recoverCommand struct {
@@ -293,7 +299,7 @@ func (c *recoverCommand) Run(w *cli) error {
 
 	warning := fmt.Sprintf("This makes %s the only voter. Changes after index %d are lost. Recover only the voter with the highest term, and then the highest index. The other nodes must rejoin.", found.Node, found.Index)
 	risks := strings.TrimSpace("Repeat any ban, revocation or removal of a secret that this node has missed. " + describeSecrets(found.Secrets))
-	if err := c.confirm(w, warning+" "+risks, "its name", found.Node); err != nil {
+	if err := c.confirm(w, warning+" "+storesWarning+" "+risks, "its name", found.Node); err != nil {
 		if c.JSON {
 			// With --json, the dry run's report was held back so that the output is one document. No other report follows now.
 			err = errors.Join(err, printJSON(w.stdout, found))

@@ -62,6 +62,7 @@ func (s *storeTerms) reported(n tunnel.StoreReport) {
 func (s *storeTerms) respond(n tunnel.StoreReport) {
 	c := s.conn
 	terms := c.env.Table.StoreTerms(c.process.App)
+	terms.Cluster = c.env.Config.Cluster.ForApp(c.process.App)
 	terms.IsDevelopment = c.env.Config.OwnsNoStore
 	terms.Adopt = s.record(n.Fault)
 	c.Conn.SendNotice(tunnel.StoreTerms{Number: n.Number, Terms: terms})

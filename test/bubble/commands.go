@@ -1,8 +1,10 @@
 package bubble
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -38,6 +40,8 @@ func (r *runner) CLI(args []string) (output []byte, err error) {
 		_, err = api.Revoke(ctx, args[len(args)-1])
 	case verb == "recover":
 		_, err = cluster.Recover(cluster.RecoverConfig{DataDir: r.currentDataDir(), Apply: true})
+	case verb == "snapshot" && args[1] == "restore":
+		err = r.restoreSnapshot(args[2])
 	case verb == "rooms" && args[1] == "move":
 		_, err = api.MoveRoom(ctx, app, args[2], admin.MoveRequest{To: flag("--to")})
 	case verb == "apps" && flag("--without-quorum") != "":
@@ -52,6 +56,16 @@ func (r *runner) CLI(args []string) (output []byte, err error) {
 		err = fmt.Errorf("the command %q needs the binary; run this test with processes", args)
 	}
 	return nil, err
+}
+
+func (r *runner) restoreSnapshot(path string) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	cfg := cluster.RestoreConfig{DataDir: r.currentDataDir(), NodeID: r.node.Name, KeyFile: r.node.KeyFile}
+	_, err = cluster.RestoreSnapshot(cfg, bytes.NewReader(data))
+	return err
 }
 
 func (r *runner) drainBackend(ctx context.Context, app string, req admin.DrainRequest) error {

@@ -81,7 +81,7 @@ func (a *counterApp) files() map[string]string {
 	return files
 }
 
-// Rule 39.6: A store belongs to one cluster, even while none of its backends runs. Only `adopt-store`, a restore or a recovery changes that.
+// Rule 39.6: A store belongs to one cluster, even while none of its backends runs. Only `adopt-store` gives it to another, even one from its snapshot.
 func TestSecondClusterChangesNothingInAStore(t *testing.T) {
 	testOwnership(t, func(production *counterApp, stop func()) {
 		stop()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Config has the timeouts and limits of a router.
@@ -26,6 +27,8 @@ type Config struct {
 	TunnelStall time.Duration
 	// WaitForDebugger keeps the tunnel of a silent native backend open, until another backend of the app attaches.
 	WaitForDebugger bool
+	// Cluster is the cluster to which the backends' stores must belong.
+	Cluster wire.ClusterID
 	// OwnsNoStore makes this a development cluster, whose backends mark no store, and use none that another cluster has marked.
 	OwnsNoStore bool
 	// NameCrashesOnly makes the node only report which handlers were running in a backend's crash. It postpones or refuses no handler call.

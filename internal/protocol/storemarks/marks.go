@@ -47,7 +47,7 @@ func OwnerOf(terms wire.StoreTerms) Owner {
 	return Owner{terms.Cluster, terms.ClusterGeneration, terms.Incarnation}
 }
 
-// Admits reports whether a cluster may use the store: it has no owner, or the cluster is the owner or was restored or recovered from it.
+// Admits reports whether a cluster may use the store: it has no owner, or the cluster is the owner or a later incarnation of it.
 func (o Owner) Admits(terms wire.StoreTerms) bool {
 	if terms.Cluster == (wire.ClusterID{}) { // an older node tells only its incarnation
 		return o == Owner{} || o.Incarnation == terms.Incarnation

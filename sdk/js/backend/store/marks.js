@@ -28,7 +28,7 @@ export function ownerOf({ isDevelopment, cluster, clusterGeneration, incarnation
 }
 
 /**
- * Reports whether a cluster may use a store: it has no owner, or the cluster is the owner or was restored or recovered from it.
+ * Reports whether a cluster may use a store: it has no owner, or the cluster is the owner or a later incarnation of it.
  * @param {Owner} owner @param {StoreTerms} terms
  */
 export function admits(owner, terms) {
