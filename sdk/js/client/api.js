@@ -11,6 +11,9 @@ import { staggered } from "./stagger.js";
  * @property {string} app the app ID, 64 hex digits
  */
 
+export const CONNECT_OPTIONS =
+  "nodes, app, room, token, nickname, remember, unreliable, stayAtNode, keep, version, backendVersion, region, certificateHash, WebSocket";
+
 /** @param {string | string[]} nodes */
 export const addresses = (nodes) => {
   const list = [nodes].flat().map((node) => String(node).trim()).filter(Boolean);
@@ -25,13 +28,13 @@ export const addresses = (nodes) => {
 export const inOrder = async (nodes) => [...new Set(addresses(nodes.nearest ? [await nodes.nearest, ...nodes] : nodes))];
 
 /**
- * Warns about each option that a function does not have, and reports whether it warned.
- * @param {string} name the function @param {object} options @param {string} known the valid options, separated by ", "
+ * Throws for an unknown option. Ignoring a mistyped `token` would log the player in as a guest.
+ * @param {object} options @param {string} known the valid options, separated by ", "
  */
-export function warnUnknown(name, options, known) {
-  const unknown = Object.keys(options).filter((key) => !known.split(", ").includes(key));
-  for (const key of unknown) console.warn(`Trunkline: ${name} ignores the unknown option "${key}": use ${known}`);
-  return unknown.length > 0;
+export function checkOptions(options, known) {
+  for (const key of Object.keys(options)) {
+    if (!known.split(", ").includes(key)) throw new TypeError(`unknown option "${key}": use ${known}`);
+  }
 }
 
 /**
@@ -89,7 +92,7 @@ export async function post({ nodes, app }, path, time, body, headers) {
  * @returns {Promise<string>}
  */
 export async function createRoom({ token, data = "", backendVersion = "", region, ...app }) {
-  warnUnknown("createRoom", app, "nodes, app, token, data, backendVersion, region");
+  checkOptions(app, "nodes, app, token, data, backendVersion, region");
   return (await post(app, "create?backendVersion=" + encodeURIComponent(backendVersion), 30_000, data, {
     Authorization: token,
     "Idempotency-Key": uniqueID().join(""), // keeps a retry on another node from creating a second room

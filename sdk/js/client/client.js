@@ -1,5 +1,5 @@
 import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
-import { addresses, createRoom, inOrder, warnUnknown } from "./api.js";
+import { CONNECT_OPTIONS, addresses, checkOptions, createRoom, inOrder } from "./api.js";
 import { codeOfError, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
 import { passesTrial, seeker } from "./nearer.js";
@@ -105,7 +105,6 @@ export class Room {
   #renew = false; // the node has rejected the token
   #token = ""; // the latest token of `user`
   #reason = "";
-  #warned = false; // `send` has warned about an option
   #closing = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #closeTimer; // limits how long `close` waits for acknowledgements
@@ -125,8 +124,8 @@ export class Room {
 
   /** @param {App & RoomOptions} options */
   constructor(options) {
+    checkOptions(options, CONNECT_OPTIONS);
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
-    warnUnknown("connect", options, "nodes, app, room, token, nickname, remember, unreliable, stayAtNode, keep, version, backendVersion, region, certificateHash, WebSocket");
     if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
     if (!/^[\da-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
@@ -186,7 +185,7 @@ export class Room {
    * @param {string | ArrayBufferView} data @param {{ unreliable?: boolean }} [how]
    */
   send(data, how) {
-    if (how) this.#warned ||= warnUnknown("send", how, "unreliable");
+    if (how) checkOptions(how, "unreliable");
     if (this.#closing) throw new Error("the room is closed");
     if (typeof data !== "string" && !data?.buffer) throw new TypeError("data must be text or a typed array: use JSON.stringify or new Uint8Array");
     const bytes = typeof data === "string" ? encoder.encode(data) // `slice` of a Buffer would not copy it

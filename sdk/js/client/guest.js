@@ -16,23 +16,13 @@ export function guestTokens(options) {
   /** The request in flight. All sessions of a guest renew at the same time. @type {Promise<string> | undefined} */
   let pending;
 
-  /** @param {boolean} renew */
+  /** @param {boolean} renew @returns {Promise<string>} */
   async function fetchToken(renew) {
     if (options.remember) return remembered(options, renew ? token : "");
     if (!token) return newUser({ ...options, remember: true }); // requests a renewable token, but stores nothing
-    return renew ? renewToken(options, token) : token;
+    if (!renew) return token;
+    return (await post(options, "renew", 5000, "{}", { Authorization: token })).token;
   }
 
   return async (renew) => token = await (token && !renew ? fetchToken(false) : pending ??= fetchToken(renew).finally(() => pending = undefined));
-}
-
-/** @param {App} app @param {string} token @returns {Promise<string>} */
-async function renewToken(app, token) {
-  try {
-    return (await post(app, "renew", 5000, "{}", { Authorization: token })).token;
-  } catch (error) {
-    const failure = /** @type {{ code?: string, status?: number }} */ (error);
-    if (failure.code === "not_found") failure.status = 401; // a retry cannot help
-    throw failure;
-  }
 }

@@ -1,5 +1,6 @@
 // One login that several rooms share.
 
+import { CONNECT_OPTIONS, checkOptions } from "./api.js";
 import { guestTokens } from "./guest.js";
 import { userOf } from "./remember.js";
 /** @import { App } from "./api.js" */
@@ -14,7 +15,9 @@ const FIRST_PAUSE_MS = 250, MAX_PAUSE_MS = 5000;
  * reached. It rejects if a node refuses the login, or if the first call of `token` throws.
  * @param {App & Pick<RoomOptions, "token" | "nickname" | "remember">} options
  */
-export async function identify({ nodes, app, token, nickname, remember }) {
+export async function identify(options) {
+  checkOptions(options, CONNECT_OPTIONS); // the rooms that share the login may share its options too
+  const { nodes, app, token, nickname, remember } = options;
   if (typeof token === "string") return new Identity(token, token);
   if (token) return new Identity(token, await token(false));
   const source = guestTokens({ nodes, app, nickname, remember });

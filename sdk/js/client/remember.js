@@ -1,6 +1,6 @@
 // Logs guests in, and keeps a login across reloads and tabs.
 
-import { post, warnUnknown } from "./api.js";
+import { checkOptions, post } from "./api.js";
 import { decodeText } from "./runtime.js";
 /** @import { App } from "./api.js" */
 
@@ -101,7 +101,7 @@ export const remembered = (options, old) => inTurn(async () => {
   const { nickname } = options, slot = slotOf(options.app, options.remember), saved = slot.read();
   let token;
   if (saved) {
-    const { iat, exp, name, renewable } = claimsOf(saved.token);
+    const { iat, exp, name } = claimsOf(saved.token);
     const used = saved.token === old ? 1 : Math.abs(Date.now() - saved.at) / 1000 / (exp - iat); // the share of its lifetime
     if (confirmed[slot.name] && used < 0.5 && (!nickname || nickname === name)) return saved.token;
 
@@ -111,10 +111,8 @@ export const remembered = (options, old) => inTurn(async () => {
         token ??= (await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization: candidate })).token;
       } catch (error) {
         const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
-        // An older node has no route for renewal, and its tokens are not renewable. Such a login lasts as long as its token.
-        const oldNode = code === "not_found" || code === "not_renewable" && !renewable;
-        if ((oldNode || !code || status >= 429) && used < 1) return saved.token;
-        if (!oldNode && code !== "not_renewable") throw error;
+        if ((!code || status >= 429) && used < 1) return saved.token;
+        if (code !== "not_renewable") throw error;
         saved.tokens = tokens.slice(0, 3);
       }
     }
@@ -138,7 +136,7 @@ export const remembered = (options, old) => inTurn(async () => {
  * @returns {Promise<string>}
  */
 export async function login(options) {
-  warnUnknown("login", options, "nodes, app, nickname, remember");
+  checkOptions(options, "nodes, app, nickname, remember");
   return options.remember ? remembered(options) : newUser(options);
 }
 

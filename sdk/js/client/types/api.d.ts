@@ -16,6 +16,7 @@ export type App = {
  *   are tried in turn
  * @property {string} app the app ID, 64 hex digits
  */
+export declare const CONNECT_OPTIONS = "nodes, app, room, token, nickname, remember, unreliable, stayAtNode, keep, version, backendVersion, region, certificateHash, WebSocket";
 /** @param {string | string[]} nodes */
 export declare const addresses: (nodes: string | string[]) => string[];
 /**
@@ -26,10 +27,10 @@ export declare const inOrder: (nodes: (string | string[]) & {
     nearest?: Promise<string>;
 }) => Promise<string[]>;
 /**
- * Warns about each option that a function does not have, and reports whether it warned.
- * @param {string} name the function @param {object} options @param {string} known the valid options, separated by ", "
+ * Throws for an unknown option. Ignoring a mistyped `token` would log the player in as a guest.
+ * @param {object} options @param {string} known the valid options, separated by ", "
  */
-export declare function warnUnknown(name: string, options: object, known: string): boolean;
+export declare function checkOptions(options: object, known: string): void;
 /**
  * Posts to the first reachable node. While a node is silent, the next one gets the request too. A request with an idempotency key
  * waits instead, because only one node knows that key. A node that knows neither the app nor the token may belong to another cluster,

@@ -6,7 +6,7 @@ export type TokenOption = string | ((renew: boolean) => string | Promise<string>
  * reached. It rejects if a node refuses the login, or if the first call of `token` throws.
  * @param {App & Pick<RoomOptions, "token" | "nickname" | "remember">} options
  */
-export declare function identify({ nodes, app, token, nickname, remember }: App & Pick<RoomOptions, "token" | "nickname" | "remember">): Promise<Identity>;
+export declare function identify(options: App & Pick<RoomOptions, "token" | "nickname" | "remember">): Promise<Identity>;
 /** The user whom some rooms act as. It keeps them from following a token to another user, as after a login in another tab. */
 export declare class Identity {
     #private;

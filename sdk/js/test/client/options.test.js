@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { auto } from "../../client/auto.js";
 import { createRoom, login } from "../../client/client.js";
+import { identify } from "../../client/identity.js";
+import { connect as connectGame } from "../../rooms/page/client.js";
+import { connect as connectPlayable } from "../../rooms/page/play.js";
 import { APP, join } from "../fake.js";
 
 /** Returns a function that lists the console's warnings. */
@@ -25,17 +28,26 @@ test("an unknown event names the valid ones", (t) => {
   }
 });
 
-test("every function warns about an unknown option, and still works", async (t) => {
-  const warnings = captureWarnings(t), where = { nodes: "http://one", app: APP };
-  serve(t, () => Response.json({ token: "t", stateId: "id" }));
-  assert.equal(await login({ ...where, name: "Ann" }), "t");
-  assert.equal(await createRoom({ ...where, token: "t", room: "lobby" }), "id");
-  const { room, first } = join(t, { name: "Ann" });
-  await (await first).join();
-  assert.deepEqual([room.send("a", { reliable: false }), room.send("b", { reliable: false })], [1, 2]);
-  assert.deepEqual(warnings().map((text) => text.match(/(\w+) ignores the unknown option "(\w+)"/).slice(1).join(" ")),
-    ["login name", "createRoom room", "connect name", "send reliable"]);
-  assert.match(warnings()[0], /use nodes, app, nickname, remember$/);
+test("an unknown option throws before anything is sent, so a mistyped token logs in no guest", async (t) => {
+  const urls = serve(t, () => Response.json({ token: "t", stateId: "id" })), where = { nodes: "http://one", app: APP };
+  const mistyped = { name: "TypeError", message: /^unknown option "tokn": use nodes, app, .*token/ };
+  assert.throws(() => join(t, { token: undefined, tokn: "t" }), mistyped);
+  for (const start of [createRoom, identify, connectGame, connectPlayable]) await assert.rejects(start({ ...where, tokn: "t" }), mistyped);
+  await assert.rejects(login({ ...where, name: "Ann" }), { message: 'unknown option "name": use nodes, app, nickname, remember' });
+  assert.deepEqual(urls, []);
+
+  const { room } = join(t);
+  assert.throws(() => room.send("a", { reliable: false }), { message: 'unknown option "reliable": use unreliable' });
+  assert.equal(room.buffered, 0);
+});
+
+test("a typed game accepts each of its options", async () => {
+  const options = {
+    nodes: "http://one", app: APP, token: "t", nickname: "Ann", remember: "tab", stayAtNode: true, version: 1, onNewVersion() {},
+    backendVersion: "2", region: "syd", certificateHash: "", WebSocket: class {},
+  };
+  await assert.doesNotReject(connectGame(options));
+  await assert.doesNotReject(connectPlayable({ ...options, unreliable: false }));
 });
 
 test("valid options cause no warning", async (t) => {

@@ -46,7 +46,7 @@ function fakeCluster(t) {
   t.mock.method(globalThis, "fetch", async (url, { headers, body }) => {
     const renews = url.endsWith("/renew"), failure = renews && await cluster.renew(url, headers);
     if (failure) return failure;
-    const user = renews ? claims(headers.Authorization) : { id: "user" + ++cluster.users, renewable: !cluster.old && JSON.parse(body).renewable };
+    const user = renews ? claims(headers.Authorization) : { id: "user" + ++cluster.users, renewable: JSON.parse(body).renewable };
     const iat = renews ? ++cluster.renewals : 0, payload = { ...user, name: JSON.parse(body).nickname ?? user.name, iat, exp: iat + 86400 };
     return Response.json({ token: `head.${Buffer.from(JSON.stringify(payload)).toString("base64url")}.signature` });
   });
@@ -127,7 +127,7 @@ test("only a refusal of the login creates a new user", async (t) => {
     "another cluster answers first": [(url) => url.includes("one") && refuse(401, "not_renewable"), "user1", "user1"],
     "a cluster without the app answers first": [(url) => url.includes("one") && refuse(404, "app_not_found"), "user1", "user1"],
     "only another cluster answers": [(url) => url.includes("one") ? offline() : refuse(401, "not_renewable"), "user1", "error"],
-    "no node has the route": [noRoute, "user1", "user2"],
+    "no node has the route": [noRoute, "error", "error"],
     "one node has the route": [(url) => url.includes("one") && noRoute(), "user1", "user1"],
     "the node with the route may be down": [(url) => url.includes("one") ? offline() : noRoute(), "user1", "error"],
   };
@@ -178,15 +178,6 @@ test("a guest who met a blank cluster is the same user again once it is restored
   cluster.renew = (_, headers) => claims(headers.Authorization).id === "user1" ? refuse(401, "not_renewable") : refuse(503, "not_ready");
   await userIn(await newPage());
   assert.equal(cluster.users, 3, "a former login may still be valid");
-});
-
-test("a login at an older node lasts as long as its token, although newer nodes refuse to renew it", async (t) => {
-  const cluster = Object.assign(fakeCluster(t), { old: true, renew: () => refuse(401, "not_renewable") }), got = [];
-  for (const hours of [0, 1, 25]) {
-    cluster.now += hours * HOUR;
-    got.push(await userIn(await newPage()));
-  }
-  assert.deepEqual(got, ["user1", "user1", "user2"]);
 });
 
 test("a session renews its token when warned or rejected, and loses no message", async (t) => {
