@@ -13,8 +13,12 @@ export const PACKAGES = [...SDKS, "rooms"];
 /** Returns the absolute form of a path in sdk/js. @param {string[]} path */
 export const inSDK = (...path) => join(import.meta.dirname, ...path);
 
-/** Returns the text of a package's codec.js: the shared sdk/js/codec.js below a "Do not edit" line. */
-export const codec = () => "// Generated from ../codec.js by `npm run generate`. Do not edit.\n\n" + readFileSync(inSDK("codec.js"), "utf8");
+/** Returns the text of a package's codec.js. Every page downloads the client's, so it lacks what only tunnels use. @param {string} name */
+export function codec(name) {
+  const lines = readFileSync(inSDK("codec.js"), "utf8").split("\n");
+  const kept = lines.filter((line) => name !== "client" || !line.endsWith("// tunnels only"));
+  return "// Generated from ../codec.js by `npm run generate`. Do not edit.\n\n" + kept.join("\n");
+}
 
 /** Runs the pinned TypeScript compiler. Returns its errors, with paths from the root of the repository. @param {string[]} args */
 export function tsc(...args) {
@@ -60,7 +64,7 @@ export function declare(name, folder) {
 }
 
 if (realpathSync(process.argv[1]) === import.meta.filename) {
-  for (const name of SDKS) writeFileSync(inSDK(name, "codec.js"), codec());
+  for (const name of SDKS) writeFileSync(inSDK(name, "codec.js"), codec(name));
   for (const name of PACKAGES) {
     rmSync(inSDK(name, "types"), { recursive: true, force: true });
     declare(name, inSDK(name, "types"));

@@ -1,7 +1,7 @@
 // Generated from ../codec.js by `npm run generate`. Do not edit.
 
 // Encodes and decodes the frames of Trunkline's native protocol. See `go doc ./wire` for the format.
-// The packages for clients and for backends share this file.
+// The packages for clients and for backends share this file. The client's copy omits the lines that are marked for tunnels.
 
 /**
  * One frame. `layouts` lists the fields of each type. Missing numbers are 0, and missing bytes are empty.
@@ -50,20 +50,25 @@ export const FRAGMENT = 32768;
 const ID = true, TEXT = 0, REST = -1;
 /** @type {Record<string, [name: string, size: number, isID?: boolean]>} */
 const fields = {
-  c: ["channel", 4], q: ["seq", 8], r: ["room", 8, ID], e: ["epoch", 8, ID], g: ["gen", 4], n: ["node", 8, ID], o: ["conn", 8, ID],
-  s: ["client", 16], k: ["code", 2], i: ["index", 8], z: ["size", 4], u: ["user", TEXT], p: ["payload", REST],
+  c: ["channel", 4], q: ["seq", 8], r: ["room", 8, ID], s: ["client", 16], k: ["code", 2], i: ["index", 8], z: ["size", 4], p: ["payload", REST],
   a: ["app", 32], x: ["next", 8], y: ["seen", 8], d: ["down", 8], m: ["name", TEXT], t: ["token", TEXT], v: ["version", TEXT],
+  e: ["epoch", 8, ID], g: ["gen", 4], n: ["node", 8, ID], o: ["conn", 8, ID], u: ["user", TEXT], // tunnels only
 };
 
-// The fields of each frame type, starting with type 1.
-const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtvp rxd cqi zp cqi c re resiu cqi p reizp reskizu cz cq iz rezp z qrep p qizp".split(" ");
+/** The fields of each frame type. @type {Record<number, string>} */
+const layouts = {
+  2: "cqp", 3: "cqkp", 4: "cq", 5: "cq", 17: "qiz", 18: "qz", 19: "kp", 23: "asxymtvp", 24: "rxd", 25: "cqi", 26: "zp", 27: "cqi",
+  1: "cqregnosup", 6: "ci", 7: "ci", 8: "c", 9: "rz", 10: "qrep", 11: "qreup", 12: "re", 13: "rekp", 14: "re", // tunnels only
+  15: "re", 16: "re", 20: "p", 21: "p", 22: "p", 28: "c", 29: "re", 30: "resiu", 31: "cqi", 32: "p", // tunnels only
+  33: "reizp", 34: "reskizu", 35: "cz", 36: "cq", 37: "iz", 38: "rezp", 39: "z", 40: "qrep", 41: "p", 42: "qizp", // tunnels only
+};
 
 /** @param {number} type @param {number} flags */
 function layout(type, flags) {
-  let letters = layouts[type - 1];
+  let letters = layouts[type];
   if (!letters) throw new Error(`frame has unknown type ${type}`);
-  if (flags & EXCEPT) letters = "c" + letters;
-  if (flags & TO_USER) letters = letters.replace("p", "up");
+  if (flags & EXCEPT) letters = "c" + letters; // tunnels only
+  if (flags & TO_USER) letters = letters.replace("p", "up"); // tunnels only
   if ((flags & (MORE | CONT)) === MORE) letters = letters.replace(/u?p/, "z$&"); // the first fragment has the whole size
   return [...letters].map((letter) => fields[letter]);
 }
@@ -91,11 +96,11 @@ export function encode(frame) {
   };
   put(4, length - 4);
   put(2, type << 8 | flags);
-  for (const [name, kind, isID] of list) {
+  for (const [name, kind] of list) {
     const value = frame[name] ?? 0; // `out` is zeroed
     if (kind === TEXT) put(2, value.length);
-    if (isID) put(4, Number(BigInt(value) >> 32n)), put(4, Number(BigInt(value) % 2n ** 32n));
-    else if (value.length >= 0) out.set(value, at), at += kind > 0 ? kind : value.length;
+    if (value.length >= 0) out.set(value, at), at += kind > 0 ? kind : value.length;
+    else if (typeof value === "bigint") put(4, Number(value >> 32n)), put(4, Number(value % 2n ** 32n)); // tunnels only
     else if (kind > 0) put(kind, value);
   }
   return out;

@@ -4,12 +4,12 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
-test("the client is below 9.5 KB, minified and compressed", async (t) => {
+test("the client is below 9.3 KB, minified and compressed", async (t) => {
   const entryPoints = [fileURLToPath(new URL("../../client/client.js", import.meta.url))];
   const { outputFiles } = await build({ entryPoints, bundle: true, minify: true, format: "esm", write: false });
   const size = gzipSync(outputFiles[0].contents, { level: 9 }).length;
   t.diagnostic(`${size} bytes`);
-  assert.ok(size < 9.45 * 1024, `${size} bytes`);
+  assert.ok(size < 9.26 * 1024, `${size} bytes`);
 });
 
 test("a shared login adds less than 600 bytes to the client", async (t) => {

@@ -9,7 +9,7 @@ const STALE = "is out of date: run `npm run generate` in sdk/js";
 
 for (const name of PACKAGES) {
   test(`the generated files of the ${name} are current`, (t) => {
-    if (SDKS.includes(name)) assert.ok(readFileSync(inSDK(name, "codec.js"), "utf8") === codec(), `${name}/codec.js ${STALE}`);
+    if (SDKS.includes(name)) assert.ok(readFileSync(inSDK(name, "codec.js"), "utf8") === codec(name), `${name}/codec.js ${STALE}`);
     const fresh = mkdtempSync(join(tmpdir(), "types-"));
     t.after(() => rmSync(fresh, { recursive: true }));
     declare(name, fresh);
