@@ -12,7 +12,7 @@ import { open } from "./router.js";
 
 const [place, ...options] = process.argv.slice(2), seen = { log: [], heard: [] }, FAILED = 10;
 const pending = [];
-let storeCalls = 0, now = 1000;
+let loaded, storeCalls = 0, now = 1000;
 performance.now = () => now; // a busy machine must not make a rejection late
 
 /** Starts a promise that rejects in `settle`. */
@@ -43,11 +43,13 @@ const store = {
 };
 const { router, tunnel, frames, receive, send } = startRequests({
   load(room) {
+    loaded = room;
     start("load");
     void room.do(() => start("do"));
   },
   join: () => start("join"),
   message: () => start("message"),
+  alarm() {},
   request() {
     start("request");
     return new Response();
@@ -62,6 +64,7 @@ const { router, tunnel, frames, receive, send } = startRequests({
   },
 }, store);
 tunnel.features = FEATURE_TRACE;
+tunnel.alarms = true;
 router.log.warn = router.log.error = (...parts) => seen.log.push(format(...parts).split("\n")[0]);
 process.on("exit", () => console.log(JSON.stringify({
   ...seen,
@@ -74,6 +77,12 @@ receive(open, { type: DATA, seq: 1, payload: Buffer.of(1) });
 send("POST", "/");
 start("outside");
 await settle();
+if (place === "timer") {
+  setTimeout(() => loaded.setAlarm(Date.now()));
+  setTimeout(async () => loaded.delete());
+  setTimeout(() => loaded.post("other", ""));
+  if (options.includes("bug")) setTimeout(() => loaded.missing());
+}
 if (options.includes("again")) {
   receive({ type: ROOM_RELEASED }, { ...open, epoch: 2n });
   await settle();

@@ -205,9 +205,7 @@ export class PostSender {
   #requireStore() {
     const { stored, uplink } = this.#room;
     if (!stored) throw new Error("post: the backend has no store; set the option store");
-    // Refuse a post only once the room's last commit has begun, and not as soon as the room is evicted. A handler that is still running at
-    // the eviction can thus post without an exception, which would mark its event as failed.
-    if (stored.closed) throw new Error("post: the room has left this backend; call post in a handler or in room.do");
+    this.#room.checkChangeable("post");
     if (!(uplink.tunnel.features & FEATURE_POSTS)) throw new Error(`post: ${OLD_NODE}`);
     return stored;
   }

@@ -94,8 +94,7 @@ export class RoomAlarm {
     if (!stored) throw new Error("set alarm: the backend has no store; set the option store");
     if (time && !this.#room.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
     if (time && !uplink.tunnel.alarms) throw new Error("set alarm: the node does not support alarms; upgrade it");
-    // Warn instead of throwing, because the caller may be a timer that fires after the release, where an exception ends the process.
-    if (stored.closed) return this.#router.log.warn(`trunkline: room ${this.#room.label} has left, so setAlarm has no effect; call it in a handler or in room.do`);
+    this.#room.checkChangeable("set alarm");
 
     this.current = time ? { time, retries: 0 } : undefined;
     stored.changed();

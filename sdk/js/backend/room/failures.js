@@ -7,7 +7,7 @@ import { LimitedWarning } from "../pacing/limited-warning.js";
 import { RecentKeys } from "../collections/recent.js";
 import { FailureStreaks } from "./streaks.js";
 import { TrackedFunctions } from "./tracked.js";
-import { catchRejections } from "./rejections.js";
+import { catchRejections, contain } from "./rejections.js";
 import { nameInLog, traitsOf } from "../handlers.js";
 /** @import { Session } from "../api.js" */
 /** @import { RoomState, Task } from "./room.js" */
@@ -282,6 +282,15 @@ export class Failures {
   /** @param {string} handler @param {unknown} error */
   log(handler, error) {
     this.#router.log.error(`trunkline: exception in ${this.#nameInLog(handler, error)} of room ${this.#room.label}:`, error);
+  }
+
+  /**
+   * Returns the error for a change that no commit can include. The caller may be a stray timer, which must not stop the other rooms.
+   * @param {string} operation
+   */
+  lateChangeError(operation) {
+    const error = new Error(`${operation}: the room has left this backend; make the call in a handler other than release, or in room.do`);
+    return contain(error, () => this.#logLimited(`a change to room ${this.#room.label} is lost`, error));
   }
 
   /** @param {string} event @param {unknown} error */

@@ -13,6 +13,8 @@ import { AsyncLocalStorage } from "node:async_hooks";
  * @type {AsyncLocalStorage<Context | undefined>}
  */
 const listeners = new AsyncLocalStorage();
+/** The errors that must not end the process, each with the function that reports it. @type {WeakMap<object, OnRejection>} */
+const contained = new WeakMap();
 let monitoring = false;
 
 export const currentContext = () => listeners.getStore();
@@ -55,14 +57,24 @@ export function outsideHandlers(call) {
 }
 
 /**
- * Keeps an unhandled rejection that a handler has caused from ending the process, by adding a one-time listener of "uncaughtException"
- * that passes it to the handler's `onRejection`. Node calls this function just before those listeners, and ends the process if there are
- * none. It does nothing if the program has its own.
+ * Returns an error that goes to `report` if nothing catches it, instead of ending the process.
+ * @param {Error} error @param {OnRejection} report
+ */
+export function contain(error, report) {
+  contained.set(error, report);
+  return error;
+}
+
+/**
+ * Keeps a contained error, or an unhandled rejection that a handler has caused, from ending the process, by adding a one-time listener of
+ * "uncaughtException" that reports it. Node calls this function just before those listeners, and ends the process if there are none. It
+ * does nothing if the program has its own.
  * @param {unknown} error @param {string} origin
  */
 function intercept(error, origin) {
   const { onRejection, attribute } = listeners.getStore() ?? {};
-  if (!onRejection || origin !== "unhandledRejection") return;
+  const report = contained.get(/** @type {object} */ (error)) ?? (origin === "unhandledRejection" ? onRejection : undefined);
+  if (!report) return;
   if (process.listenerCount("uncaughtException") > 0 || process.hasUncaughtExceptionCaptureCallback?.()) return;
-  process.once("uncaughtException", () => outsideHandlers(() => onRejection(error, attribute)));
+  process.once("uncaughtException", () => outsideHandlers(() => report(error, attribute)));
 }

@@ -376,13 +376,20 @@ export class RoomState {
     this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
   }
 
+  /**
+   * Throws once the room's last commit has begun, and not as soon as the room is evicted. That commit includes the changes of a handler
+   * that was still running, whose exception would mark its event as failed.
+   * @param {string} operation
+   */
+  checkChangeable(operation) {
+    if (this.stored?.closed || this.finished) throw this.failures.lateChangeError(operation);
+  }
+
   /** Releases the room, whose next commit becomes its deletion. */
   delete() {
     if (this.phase === "loading") throw new Error("delete room: the room is still loading; call room.do(() => room.delete()) without awaiting it");
     if (this.deletion) return;
-    if (this.phase === "gone" || this.stored?.closed) {
-      return this.#router.log.warn(`trunkline: room ${this.label} has left, so delete has no effect; call it in a handler or in room.do`);
-    }
+    this.checkChangeable("delete room");
     this.deletion = new Deletion(this, this.#router);
     this.stored?.changed();
     this.release();

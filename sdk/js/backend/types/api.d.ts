@@ -35,6 +35,7 @@ export declare class Room<RoomData = any, SessionData = any> {
     /**
      * Replaces the room's alarm. It is committed with the room's content, and runs the handler `alarm` even if the room has left by then.
      * It requires the `store` option. The alarm fires after the commit that sets it, unless an earlier one was already due.
+     * It throws if the room has left this backend.
      * @param {number | Date | null} time in Unix milliseconds, or null to cancel. A time in the past is due at once
      */
     setAlarm(time: number | Date | null): void;
@@ -152,6 +153,7 @@ export declare class Room<RoomData = any, SessionData = any> {
     /**
      * Removes the room's content and its alarm from the store once the current handler has finished, closes its sessions with code 4000,
      * and releases it. The response to a request follows the deletion. The name can be used again, and starts empty. Unsent posts still leave.
+     * It throws if the room has left this backend.
      */
     delete(): void;
 }

@@ -91,10 +91,9 @@ test("a room that moves commits its alarm, and does not rest", async (t) => {
   const { world, backend, room } = await joined(t);
   room.setAlarm(START + 9000);
   await backend.receive({ type: ROOM_STORE });
-  room.setAlarm(START + 5000);
+  assert.throws(() => room.setAlarm(START + 5000), /set alarm: the room has left this backend/);
   await world.pass(10_000);
   assert.deepEqual(world.take(), ["pin", "commit 0 @9000", "release"]);
-  assert.match(world.log, /has left, so setAlarm has no effect/);
 });
 
 test("an alarm fires once, on time by the wall clock, and only under the lease", async (t) => {

@@ -123,6 +123,24 @@ test("a room stays whole if its handler throws after the deletion, or deletes it
   assert.deepEqual(world.take(), []);
 });
 
+test("a deletion is committed even if its handler outlasts the room, and throws after the last commit", async (t) => {
+  const world = new World(t), backend = world.backend();
+  await backend.join();
+  world.take();
+  await backend.message((room) => {
+    backend.router.rooms.get(2n).evict();
+    room.delete();
+  });
+  await world.pass(1);
+  assert.deepEqual([world.take(), world.log], [["delete"], ""]);
+
+  const next = world.backend({ release: (room) => room.delete() });
+  await next.request(() => {});
+  await next.router.evictAll();
+  assert.match(world.log, /exception in release .*delete room: the room has left this backend/);
+  assert.ok(!world.take().includes("delete"));
+});
+
 test("a rejected client whose retry arrives during the deletion goes to the successor", async (t) => {
   const world = new World(t);
   await world.backend().request((room) => room.release());

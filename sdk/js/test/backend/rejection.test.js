@@ -34,6 +34,13 @@ test("a rejection of a room that has left is only logged", () => {
   assert.deepEqual([status, heard, releases, log.length], [0, [], 0, 1]);
 });
 
+test("a timer that changes a room that has left gets an error, which unlike its other errors spares the process", () => {
+  const { status, log } = run(["timer", "gone"]);
+  assert.equal(status, 0);
+  assert.deepEqual(log.map((line) => line.match(/a change to room 2 is lost: Error: (.*): the room has left/)[1]), ["set alarm", "delete room", "post"]);
+  assert.equal(run(["timer", "gone", "bug"]).status, 1);
+});
+
 test("a rejection long after its handler is only logged, because other rooms may share what the handler has opened", () => {
   const { status, heard, releases, closes, log } = run(["join", "late"]);
   assert.deepEqual([status, heard, releases, closes], [0, [], 0, []]);

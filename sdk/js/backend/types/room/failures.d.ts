@@ -81,4 +81,9 @@ export declare class Failures {
     giveUp(handler: Failure["handler"], error: unknown): void;
     /** @param {string} handler @param {unknown} error */
     log(handler: string, error: unknown): void;
+    /**
+     * Returns the error for a change that no commit can include. The caller may be a stray timer, which must not stop the other rooms.
+     * @param {string} operation
+     */
+    lateChangeError(operation: string): Error;
 }

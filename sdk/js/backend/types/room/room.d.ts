@@ -130,6 +130,12 @@ export declare class RoomState {
     do(action: Task): Promise<boolean>;
     /** Asks the node to remove the room. The room is evicted when the node confirms. */
     release(): void;
+    /**
+     * Throws once the room's last commit has begun, and not as soon as the room is evicted. That commit includes the changes of a handler
+     * that was still running, whose exception would mark its event as failed.
+     * @param {string} operation
+     */
+    checkChangeable(operation: string): void;
     /** Releases the room, whose next commit becomes its deletion. */
     delete(): void;
     /** Saves the room after its queued messages, reports each client's last handled message, and releases the room. */
