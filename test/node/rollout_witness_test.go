@@ -120,7 +120,8 @@ func TestARolloutClaimsOnlyWhatTheOldBackendsShow(t *testing.T) {
 		g.attach(release{Name: "old", Fault: "write", Room: "room 1"})
 		g.rest("room 1")
 		g.attach(release{Name: "new", Fault: "write", Room: "room 1"})
-		expectWarning(g, g.nodes[0].AdminAPI(), "is not checked")
+		report, err := g.rollOut(g.t.Context(), nil)
+		g.expectFailure(report, err, "load", "room 1")
 	})
 	forEachSDK(t, nodes, "the old release changes another room in its load", func(g *game) {
 		g.attach(release{Name: "old", Fault: "write", Room: "room 1"})

@@ -131,11 +131,11 @@ func (d *dryRuns) run(ctx context.Context, b admin.Backend, room admin.Room) (ha
 		d.cfg.Progress(fmt.Sprintf("warning: backend %q refuses the stored room %s, and the SDK of the old backends is too old to tell "+
 			"whether they do too", b.BackendName, name))
 		return false, nil
-	case result.Outcome == admin.CheckHindered && !d.passesOnOld(ctx, room):
-		// A copy may not make such a fetch, which may be why it failed. The failure counts only if an old backend's copy passes.
-		d.cfg.Progress(fmt.Sprintf("warning: the stored room %s is not checked, because its copy fails after a fetch that is no GET or HEAD; "+
-			"skip that fetch if the room's epoch is 0", name))
-		return false, nil
+	case result.Outcome == admin.CheckHindered:
+		// The old backends' copy may fail at the same fetch, which excuses nothing: the code after it has not run.
+		failure.Handler, failure.DryRun = result.FailedHandler, true
+		failure.Reason = "a copy may only fetch with GET or HEAD, so the room cannot be checked; skip other fetches if the room's epoch is 0"
+		return false, d.judge.count(&failure)
 	}
 
 	faults := faultsOf(result)
@@ -147,9 +147,4 @@ func (d *dryRuns) run(ctx context.Context, b admin.Backend, room admin.Room) (ha
 		}
 	}
 	return len(faults) == 0 && (result.Outcome == admin.CheckStored || result.Outcome == admin.CheckRunning), nil
-}
-
-func (d *dryRuns) passesOnOld(ctx context.Context, room admin.Room) bool {
-	result, err := d.judge.baseline.test(ctx, room)
-	return err == nil && result.Outcome == admin.CheckStored && result.FailedHandler == ""
 }

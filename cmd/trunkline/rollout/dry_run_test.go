@@ -36,3 +36,29 @@ func TestStoreThatCannotBeListedStopsTheRolloutUnlessTolerated(t *testing.T) {
 		t.Errorf("with one failure tolerated: got %v and the progress %q", err, progress)
 	}
 }
+
+// postingGame is a cluster in which every backend's copy of a room fails at a POST in its load.
+type postingGame struct{ API }
+
+func (postingGame) CheckBackend(context.Context, uint64, admin.CheckRequest) (admin.CheckResult, error) {
+	return admin.CheckResult{Outcome: admin.CheckHindered, FailedHandler: "load"}, nil
+}
+
+func TestRoomWhoseCopyNeedsAPostStopsTheRolloutUnlessTolerated(t *testing.T) {
+	c := &cluster{api: postingGame{}, timeout: time.Minute}
+	f := &fleet{
+		old: []admin.Backend{{ID: 1, BackendName: "old"}},
+		new: []admin.Backend{{ID: 2, BackendName: "new"}},
+		can: map[uint64]admin.BackendAbilities{1: {Checks: true, DryRuns: true}, 2: {Checks: true, DryRuns: true}},
+	}
+	cfg := Config{Tolerate: 1, Progress: func(string) {}}
+	d := &dryRuns{cluster: c, fleet: f, judge: newJudge(c, f, cfg), cfg: cfg}
+
+	if hasPassed, err := d.run(t.Context(), f.new[0], admin.Room{Room: "a"}); hasPassed || err != nil {
+		t.Errorf("the tolerated room: got %t and %v, want neither a pass nor a failure", hasPassed, err)
+	}
+	_, err := d.run(t.Context(), f.new[0], admin.Room{Room: "b"})
+	if err == nil || !strings.Contains(err.Error(), "skip other fetches if the room's epoch is 0") {
+		t.Errorf("the next room: got %v, want a failure that names the fix", err)
+	}
+}

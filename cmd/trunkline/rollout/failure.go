@@ -6,8 +6,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// Failure describes the failure that has ended a rollout: the backend, the room if there is one, and either the Handler that has failed or
-// another Reason.
+// Failure describes the failure that has ended a rollout: the backend, the room if there is one, and the Handler that has failed, a
+// Reason, or both.
 type Failure struct {
 	Room        string `json:"room,omitempty"` // empty if a whole backend has failed
 	Name        string `json:"name,omitempty"`
@@ -28,6 +28,8 @@ func (f *Failure) Error() string {
 		return fmt.Sprintf("backend %q has failed: %s", f.BackendName, f.Reason)
 	case f.Handler == "":
 		return fmt.Sprintf("room %s has failed %s: %s", room, where, f.Reason)
+	case f.Reason != "":
+		return fmt.Sprintf("%v of room %s has failed %s: %s", f.fault(), room, where, f.Reason)
 	case f.DryRun:
 		return fmt.Sprintf("%v of room %s has failed %s; the backend's log has the error", f.fault(), room, where)
 	}
