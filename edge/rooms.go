@@ -78,8 +78,7 @@ func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire
 	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
 }
 
-// Ask sends a room an operator's question, and returns the room's answer or a refusal. A room that is not running is loaded for the
-// question only if it has a reminder.
+// Ask sends a room an operator's question, and returns the room's answer or a refusal. It loads the room if necessary.
 func (r *Router) Ask(ctx context.Context, app wire.AppID, id wire.RoomID, head wire.RequestHead) (room.Answer, *entrance.Refusal) {
 	return r.rooms.Ask(ctx, room.Key{App: app, ID: id}, head)
 }

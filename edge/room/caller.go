@@ -40,6 +40,8 @@ type caller struct {
 	server  bool           // the caller is one of the app's servers; never changes
 	grant   entrance.Grant // never changes
 
+	isReminderWake bool // the caller only loads the room for its reminder; never changes
+
 	// The room's lock guards these fields.
 	channel     Channel           // nil until the caller has joined
 	closeReason *entrance.Refusal // why the caller has ended, or nil

@@ -75,6 +75,7 @@ func (g *Registry) Request(ctx context.Context, join *entrance.JoinRequest, to e
 	q := &Request{responder: to, fate: join.Fate}
 	g.describe(&q.caller, join)
 	q.output.To = to
+	_, q.isReminderWake = to.(wakeResult)
 	refusal := g.joinRoom(ctx, newcomer{caller: &q.caller, home: join.Home, postRegion: join.PostRegion, enter: q.enter}, join)
 	if refusal != nil {
 		return nil, refusal

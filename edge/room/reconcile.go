@@ -11,7 +11,6 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/backoff"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -161,11 +160,11 @@ func (r *Room) BackendsChanged() {
 }
 
 // hasOnlyNeedlessWakes reports whether only wakes wait for a room that has lost its reminder, as after a failed create. Such wakes would
-// load a room that the backend is about to delete.
+// load a room that the backend is about to delete. An operator's question needs no reminder, because dead letters have none.
 func (r *Room) hasOnlyNeedlessWakes() bool {
 	hasClient := len(r.sessions) > 0 ||
-		slices.ContainsFunc(r.requests, func(q *Request) bool { return q.Info.Kind != tunnel.Wake }) ||
-		slices.ContainsFunc(r.joining, func(n newcomer) bool { return n.Info.Kind != tunnel.Wake })
+		slices.ContainsFunc(r.requests, func(q *Request) bool { return !q.isReminderWake }) ||
+		slices.ContainsFunc(r.joining, func(n newcomer) bool { return !n.isReminderWake })
 	if hasClient {
 		return false
 	}
