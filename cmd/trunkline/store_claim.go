@@ -20,7 +20,7 @@ type storeClaimCommand struct {
 	Name    string `arg:"" help:"Name of the room."`
 	App     string `help:"Full ID of the room's app." placeholder:"ID" required:""`
 	Keep    bool   `help:"Whether to give the name to the stored content and its unsent posts."`
-	Discard bool   `help:"Whether to delete the stored content, with its alarm and its unsent posts."`
+	Discard bool   `help:"Whether to delete the stored content, with its alarm, unsent posts and dead letters."`
 }
 
 func (c *storeClaimCommand) Run(ctx context.Context, w *cli) error {
@@ -91,7 +91,7 @@ func checkClaimable(room store.Room) error {
 		return errors.New("it already has its name, and needs no claim")
 	case room.Kind != "":
 		return fmt.Errorf("it already has the kind %s, which never changes", room.Kind)
-	case room.Content == nil && room.UnsentPosts == 0:
+	case room.Content == nil && room.UnsentPosts == 0 && room.DeadLetters == 0:
 		return errors.New("it has neither content nor unsent posts, and needs no claim")
 	}
 	return nil
@@ -106,7 +106,10 @@ func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room
 	}
 
 	// Check the room again, because its backend may have committed or deleted it since it was read.
-	opened := store.Room{ID: room.ID, Name: state.Name, Kind: state.Kind, Content: state.Content, UnsentPosts: len(state.Outbox.Posts)}
+	opened := store.Room{
+		ID: room.ID, Name: state.Name, Kind: state.Kind, Content: state.Content,
+		UnsentPosts: len(state.Outbox.Posts), DeadLetters: len(state.Outbox.DeadLetters),
+	}
 	if state.Content == nil {
 		opened.Name = state.Outbox.Name
 	}
@@ -121,7 +124,7 @@ func (c *storeClaimCommand) claim(ctx context.Context, bucket store.Bucket, room
 		return writer.DeleteLeaving(ctx, remains)
 	}
 
-	if len(state.Outbox.Posts) > 0 {
+	if state.Outbox.NeedsSender() {
 		remains.Outbox.Name = c.Name
 	}
 	if state.Content == nil {

@@ -33,6 +33,7 @@ type storedRoom struct {
 	Epoch         uint64       `json:"epoch,omitempty,string"` // a string, because JavaScript would round the number
 	Alarm         *storedAlarm `json:"alarm,omitempty"`
 	UnsentPosts   int          `json:"unsentPosts,omitempty"`
+	DeadLetters   int          `json:"deadLetters,omitempty"`
 	Size          int          `json:"size"`
 	Content       *string      `json:"content,omitempty"`       // if it is text
 	ContentBase64 []byte       `json:"contentBase64,omitempty"` // if it is binary
@@ -51,7 +52,7 @@ type storedAlarm struct {
 func describeStoredRoom(room store.Room) storedRoom {
 	out := storedRoom{
 		Room: room.ID.String(), Name: room.Name, Kind: room.Kind, Status: "saved", Epoch: uint64(room.Epoch), UnsentPosts: room.UnsentPosts,
-		Size: len(room.Content),
+		DeadLetters: room.DeadLetters, Size: len(room.Content),
 	}
 
 	switch {
@@ -108,21 +109,21 @@ func (r storedRoom) withContent(content []byte) storedRoom {
 
 func isText(content []byte) bool { return utf8.Valid(content) && !bytes.Contains(content, []byte{0}) }
 
-// write prints the list as a table. It adds the columns for kinds and unsent posts only if a room has either.
+// write prints the list as a table. It adds the columns for kinds, unsent posts and dead letters only if a room has any of them.
 func (l storedRoomList) write(t io.Writer) {
-	isWide := slices.ContainsFunc(l.Rooms, func(r storedRoom) bool { return r.Kind != "" || r.UnsentPosts > 0 })
-	row := func(room, name, kind, status, epoch, alarm, posts, size, content any) {
+	isWide := slices.ContainsFunc(l.Rooms, func(r storedRoom) bool { return r.Kind != "" || r.UnsentPosts > 0 || r.DeadLetters > 0 })
+	row := func(room, name, kind, status, epoch, alarm, posts, letters, size, content any) {
 		if isWide {
-			writeRow(t, room, name, kind, status, epoch, alarm, posts, size, content)
+			writeRow(t, room, name, kind, status, epoch, alarm, posts, letters, size, content)
 		} else {
 			writeRow(t, room, name, status, epoch, alarm, size, content)
 		}
 	}
 
-	row("ROOM", "NAME", "KIND", "STATUS", "EPOCH", "ALARM", "UNSENT POSTS", "BYTES", "CONTENT")
+	row("ROOM", "NAME", "KIND", "STATUS", "EPOCH", "ALARM", "UNSENT POSTS", "DEAD LETTERS", "BYTES", "CONTENT")
 	for _, r := range l.Rooms {
-		row(r.Room, orDash(r.Name), orDash(r.Kind), r.Status, formatOr("%d", r.Epoch, "-"), r.Alarm.format(), r.UnsentPosts, r.Size,
-			cmp.Or(r.preview, r.Error, "-"))
+		row(r.Room, orDash(r.Name), orDash(r.Kind), r.Status, formatOr("%d", r.Epoch, "-"), r.Alarm.format(), r.UnsentPosts, r.DeadLetters,
+			r.Size, cmp.Or(r.preview, r.Error, "-"))
 	}
 	if l.Next != "" {
 		writeRow(t, "more: --after "+l.Next)
@@ -140,6 +141,9 @@ func (r storedRoom) write(t io.Writer) {
 	writeRow(t, "alarm", r.Alarm.format())
 	if r.UnsentPosts > 0 {
 		writeRow(t, "unsent posts", r.UnsentPosts)
+	}
+	if r.DeadLetters > 0 {
+		writeRow(t, "dead letters", r.DeadLetters)
 	}
 	writeRow(t, "bytes", r.Size)
 }

@@ -54,14 +54,14 @@ func TestStoreShowsTheRoomsOfEveryReleaseAndChangesNothing(t *testing.T) {
 			list := runStore(t, exitOK, root, "list", "--prefix", app)
 			noKind, noPosts := "", "" // the table has these columns only if a room needs them
 			if release.Level >= 5 {
-				noKind, noPosts = " +-", " +0"
+				noKind, noPosts = " +-", " +0 +0"
 				expectMatch(t, list, `\n\w+ +shop:till +shop +saved `)
 				name := "owing"
 				if release.Level >= 6 { // these releases store no name for a request whose room name reads as an ID
 					name = "-"
 				}
-				expectMatch(t, list, `\nowing +`+name+` +- +saved +\d+ +- +1 +11 +first;late;\n`)
-				expectMatch(t, list, `\n\w+ +\S+ +\S+ +deleted +\d+ +- +1 +0 +-\n`)
+				expectMatch(t, list, `\nowing +`+name+` +- +saved +\d+ +- +1 +0 +11 +first;late;\n`)
+				expectMatch(t, list, `\n\w+ +\S+ +\S+ +deleted +\d+ +- +1 +0 +0 +-\n`)
 			}
 			expectMatch(t, list, `\nresting +\S+`+noKind+` +saved +\d+ +2128-\S+ \S+`+noPosts+` +22 +message;order;release;\n`)
 			expectMatch(t, list, `\nfailed .* \(retry 1\)`+noPosts+` +6 +order;\n`)
@@ -211,6 +211,22 @@ func TestEachHostOfADatabaseGetsItsOwnConfiguration(t *testing.T) {
 	}
 }
 
+func TestStoreShowsTheDeadLettersOfADeletedRoom(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	letter := wire.DeadLetter{Number: 1, Time: 1, Target: "bag:ann", Reason: "refused", Data: []byte("prize")}
+	outbox := store.Outbox{LastCounter: 1, Name: "match:1", DeadLetters: []wire.DeadLetter{letter}}
+	writer, _, err := store.Open(t.Context(), store.Dir(dir), 2, 7)
+	testenv.Check(t, err)
+	testenv.Check(t, writer.DeleteLeaving(t.Context(), store.Remains{Outbox: outbox}))
+	expectMatch(t, runStore(t, exitOK, dir, "list"), `UNSENT POSTS +DEAD LETTERS .*\n2 +match:1 +- +deleted +7 +- +0 +1 +0 `)
+
+	_, _, err = store.Open(t.Context(), store.Dir(dir), 2, 8) // as a backend that crashes before it rewrites the tombstone
+	testenv.Check(t, err)
+	expectMatch(t, runStore(t, exitOK, dir, "show", "2"), `(?s)\nstatus +deleted\n.*\ndead letters +1\n`)
+	expectMatch(t, runStore(t, exitOK, dir, "show", "2", "--json"), `"deadLetters": 1,`)
+}
+
 func TestStoreShowsKindsAndUnsentPosts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -222,7 +238,7 @@ func TestStoreShowsKindsAndUnsentPosts(t *testing.T) {
 		outbox.Posts[i].Number = wire.PostNumber{Epoch: 7, Counter: uint64(i + 1)}
 	}
 	testenv.Check(t, writer.Commit(t.Context(), store.State{Name: "match:1", Kind: "match", Content: []byte("new"), Outbox: outbox}))
-	expectMatch(t, runStore(t, exitOK, dir, "list"), `KIND .* UNSENT POSTS .*\n1 +Plain room +- +saved +\d+ +- +0 +3 +old\n2 +match:1 +match +saved +7 +- +2 +3 +new\n`)
+	expectMatch(t, runStore(t, exitOK, dir, "list"), `KIND .* UNSENT POSTS .*\n1 +Plain room +- +saved +\d+ +- +0 +0 +3 +old\n2 +match:1 +match +saved +7 +- +2 +0 +3 +new\n`)
 	expectMatch(t, runStore(t, exitOK, dir, "show", "match:1"), `(?s)\nkind +match\n.*\nunsent posts +2\n`)
 	expectMatch(t, runStore(t, exitOK, dir, "show", "match:1", "--json"), `(?s)"kind": "match",.*"unsentPosts": 2,`)
 }

@@ -27,7 +27,7 @@ var (
 )
 
 // Room is what a store has of a room at one moment: its ID, name, kind and epoch, the content and alarm of its last commit, the number of
-// its unsent posts, and whether it is deleted.
+// its unsent posts and dead letters, and whether it is deleted.
 type Room struct {
 	ID wire.RoomID
 	// Name is the room's name, or empty if the store does not have it.
@@ -42,6 +42,8 @@ type Room struct {
 	Kind string
 	// UnsentPosts counts the room's posts that no target has confirmed yet. A deleted room may have some.
 	UnsentPosts int
+	// DeadLetters counts the failed posts that the room keeps for an operator. A deleted room may have some.
+	DeadLetters int
 }
 
 var (
@@ -243,10 +245,11 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing
 	if r.kind == kindSeal && r.previous == 0 {
 		// A seal without a previous state means that the room has no state. The seal of an opener has posts only if it has
 		// taken them from a tombstone, as each retry of a deleted room's posts does.
-		room.Deleted = string(r.state.Content) == tombstoneContent || len(r.state.Outbox.Posts) > 0
-		room.Name = r.state.Outbox.Name // a deleted room has a name and a kind only with unsent posts
+		room.Deleted = string(r.state.Content) == tombstoneContent || r.state.Outbox.NeedsSender()
+		room.Name = r.state.Outbox.Name // a deleted room has a name and a kind only with unsent posts or dead letters
 		room.Kind = r.state.Kind
 		room.UnsentPosts = len(r.state.Outbox.Posts)
+		room.DeadLetters = len(r.state.Outbox.DeadLetters)
 		return room, nil
 	}
 
@@ -265,5 +268,6 @@ func readRoomAt(ctx context.Context, bucket Bucket, folder string, files listing
 	room.Alarm = r.state.Alarm
 	room.Kind = r.state.Kind
 	room.UnsentPosts = len(r.state.Outbox.Posts)
+	room.DeadLetters = len(r.state.Outbox.DeadLetters)
 	return room, nil
 }

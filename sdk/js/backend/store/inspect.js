@@ -17,6 +17,7 @@ import { ID_FOLDER, ID_NAME, MAX_NAME, TOMBSTONE, folderName, newestNameFile, re
  * @property {Alarm} [alarm]
  * @property {string} [kind] absent if the room has none
  * @property {number} [unsentPosts] the number of posts that no target has confirmed yet, if any. A deleted room may have some
+ * @property {number} [deadLetters] the number of failed posts that the room keeps for an operator, if any. A deleted room may have some
  * @property {boolean} deleted
  */
 
@@ -119,10 +120,10 @@ async function readRoomAt(bucket, id, files, number) {
   if (number === recordNumbers(files).at(-1) && !await checkState(bucket, folderName(id), files, newest)) return undefined;
   const { kind, epoch, previous } = newest;
   if (kind === SEAL && !previous) {
-    const { content, outbox, kind: roomKind } = newest.state; // a deleted room has a name and a kind only with unsent posts
+    const { content, outbox, kind: roomKind } = newest.state; // a deleted room has a name and a kind only with unsent posts or dead letters
     const identity = { ...outbox?.name && { name: outbox.name }, ...roomKind && { kind: roomKind } };
     // Each retry of a deleted room's posts replaces the tombstone with an opener's seal, which has no other source of posts.
-    const deleted = String(content) === TOMBSTONE || Boolean(outbox?.posts.length);
+    const deleted = String(content) === TOMBSTONE || Boolean(outbox?.posts.length || outbox?.deadLetters?.length);
     return { id, epoch, deleted, ...identity, ...countPosts(newest.state) };
   }
 
@@ -133,4 +134,7 @@ async function readRoomAt(bucket, id, files, number) {
 }
 
 /** @param {State} state */
-const countPosts = ({ outbox }) => outbox?.posts.length ? { unsentPosts: outbox.posts.length } : {};
+const countPosts = ({ outbox }) => ({
+  ...outbox?.posts.length && { unsentPosts: outbox.posts.length },
+  ...outbox?.deadLetters?.length && { deadLetters: outbox.deadLetters.length },
+});

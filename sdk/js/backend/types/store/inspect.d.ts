@@ -23,6 +23,10 @@ export type RoomSnapshot = {
      * the number of posts that no target has confirmed yet, if any. A deleted room may have some
      */
     unsentPosts?: number;
+    /**
+     * the number of failed posts that the room keeps for an operator, if any. A deleted room may have some
+     */
+    deadLetters?: number;
     deleted: boolean;
 };
 /** Reports whether a text is a room's ID in canonical form. Any other text is a name. @param {string} text */
