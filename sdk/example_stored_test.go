@@ -107,9 +107,11 @@ func ExampleRoom_Post() {
 		}
 	}
 	wallet.PostFailed = func(r *sdk.Room, failure sdk.PostFailure) {
-		if failure.Reason != sdk.PostUnreachable { // such a post may have arrived
-			r.Data = r.Data.(int) + 1
+		if failure.Reason == sdk.PostUnreachable { // it may have arrived, so an operator decides
+			r.KeepFailedPost()
+			return
 		}
+		r.Data = r.Data.(int) + 1
 	}
 
 	charity := counter

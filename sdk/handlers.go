@@ -58,8 +58,8 @@ type Handlers struct {
 	// the post runs again as a failed alarm does. If Post is nil, the sender keeps trying.
 	Post func(r *Room, post Post) error
 	// PostFailed is called once for each of the room's own posts that is given up. Later posts to the same target wait until the changes
-	// of PostFailed are committed. If PostFailed is nil or the room is deleted, the room keeps the post as a dead letter, for
-	// `trunkline rooms dead-letters`. If PostFailed panics, it is retried like Alarm.
+	// of PostFailed are committed. If PostFailed is nil or calls [Room.KeepFailedPost], or the room is deleted, the room keeps the
+	// post as a dead letter, for `trunkline rooms dead-letters`. If PostFailed panics, it is retried like Alarm.
 	PostFailed func(r *Room, failure PostFailure)
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
 	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.

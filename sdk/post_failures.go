@@ -60,8 +60,12 @@ func (s *postSender) retryKey(q *postQueue) retryKey {
 func (s *postSender) callHandler(q *postQueue) {
 	post, failure := q.takeFailure()
 	s.remove(post)
+	s.wantsKeep = false
 	err := s.runHandler(failure)
 	if err == nil {
+		if s.wantsKeep {
+			s.addDeadLetter(q, post, failure)
+		}
 		s.commitRemoval(q)
 		if !s.deletion.isAsked() && !s.inPhase(phaseGone) {
 			err = s.stored.TakeCheckpoint() // changes that Save rejects make the handler fail too
@@ -115,11 +119,15 @@ func (s *postSender) commitRemoval(q *postQueue) {
 // setAside moves a queue's first post, which has failed, from the unsent posts to the dead letters.
 func (s *postSender) setAside(q *postQueue) {
 	post, failure := q.takeFailure()
+	s.remove(post)
+	s.addDeadLetter(q, post, failure)
+}
+
+func (s *postSender) addDeadLetter(q *postQueue, post store.Post, failure PostFailure) {
 	letters := s.keep(s.outboxState().DeadLetters, q, post, failure) // only the worker changes them
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.outbox.Remove([]store.Post{post})
 	s.outbox.SetDeadLetters(letters)
 }
 

@@ -60,6 +60,7 @@ type postSender struct {
 	queuedUpTo uint64                     // the counter of the newest post that has entered a queue
 	tries      map[uint64]openTry         // by ID; one for each queue with posts in flight
 	timer      *time.Timer                // calls scheduleUpdate; nil until the first wait
+	wantsKeep  bool                       // the running Handlers.PostFailed has called Room.KeepFailedPost
 }
 
 // openTry is a batch of posts that the node has yet to answer: its queue, the tunnel on which it was sent, and when it times out.

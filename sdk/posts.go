@@ -73,6 +73,10 @@ type OutgoingPost struct {
 // the check, the same handler can make all of them, unless another goroutine posts in between.
 func (r *Room) CheckPosts(posts ...OutgoingPost) error { return r.postSender.checkAll(posts) }
 
+// KeepFailedPost keeps the post that Handlers.PostFailed is handling as a dead letter, for `trunkline rooms dead-letters`. Only that
+// handler may call it.
+func (r *Room) KeepFailedPost() { r.postSender.wantsKeep = true }
+
 func (r *Room) callPost(post Post) error           { return r.handlers().Post(r, post) }
 func (r *Room) callPostFailed(failure PostFailure) { r.handlers().PostFailed(r, failure) }
 

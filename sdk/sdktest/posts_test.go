@@ -8,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/sdktest"
+	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -60,6 +61,32 @@ func TestPostsOfADeletedRoomPassThroughSeveralKinds(t *testing.T) {
 	app.Crash()
 	if got, want := textOf(app, "top"), "top profile:ann has won match:1;"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestPostFailedKeepsOnlyThePostsThatItAsksFor(t *testing.T) {
+	t.Parallel()
+	handlers := league()
+	match := handlers.Kinds["match"]
+	match.Post = func(*sdk.Room, sdk.Post) error { return &sdk.CloseError{Code: 4600} }
+	match.PostFailed = func(r *sdk.Room, f sdk.PostFailure) {
+		r.Data = r.Data.(string) + string(f.Data) + ";"
+		if string(f.Data) == "keep" {
+			r.KeepFailedPost()
+		}
+	}
+	handlers.Kinds["match"] = match
+
+	bucket := store.Dir(t.TempDir())
+	app := start(t, handlers, sdktest.Config{Backend: sdk.BackendConfig{Store: bucket}})
+	app.Do("match:1", func(r *sdk.Room) {
+		testenv.Check(t, errors.Join(r.Post("match:2", []byte("keep")), r.Post("match:2", []byte("drop"))))
+	})
+	app.AwaitPosts()
+
+	room, err := store.ReadRoom(t.Context(), bucket, "match:1")
+	if err != nil || string(room.Content) != "keep;drop;" || room.DeadLetters != 1 {
+		t.Errorf("got %+v and %v", room, err)
 	}
 }
 
