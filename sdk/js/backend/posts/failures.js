@@ -28,6 +28,7 @@ import { RETRY_TIME_MS } from "../room/retries.js";
 
 /** How many bytes of a post that an operator has given up the log shows. */
 const MAX_LOGGED = 256;
+const ADVICE = 'see `trunkline rooms dead-letters`, or have postFailed handle such posts or return "discard"';
 
 /**
  * Calls a room's handler `postFailed` for each post that the room has given up, or keeps it as a dead letter, and removes the
@@ -154,10 +155,10 @@ export class PostFailures {
       const data = JSON.stringify(String(post.data.subarray(0, MAX_LOGGED)));
       log.error(`trunkline: an operator has given up ${what}; its ${post.data.length} bytes begin with ${data}`);
     } else if (outbox.addDeadLetter(deadLetterOf(post, reason, detail))) {
-      log.error(`trunkline: keeping ${what} as a dead letter; see \`trunkline rooms dead-letters\`, or handle such posts in postFailed`);
+      log.error(`trunkline: keeping ${what} as a dead letter; ${ADVICE}`);
     } else {
       const data = isUtf8(post.data) ? JSON.stringify(String(post.data)) : `${post.data.toString("base64")} in base64`;
-      log.error(`trunkline: losing ${what}, because the room's dead letters are full; see \`trunkline rooms dead-letters\`; its data is ${data}`);
+      log.error(`trunkline: losing ${what}, because the room's dead letters are full; ${ADVICE}; its data is ${data}`);
     }
   }
 }

@@ -29,7 +29,10 @@ export interface Definition {
   tick?(elapsed: number): unknown;
   /** The milliseconds between two ticks: 1,000 by default, or 50 in a `RealtimeRoom`. */
   tickEvery?: number;
-  /** Runs for each post of this room that its target has refused, or that has not arrived within a day. */
+  /**
+   * Runs for each post of this room that its target has refused, or that has not arrived within a day. If it has no effect on the room,
+   * the post is kept as a dead letter. Return "discard" or "keep" to decide that yourself.
+   */
   postFailed?(failure: FailedPost): unknown;
 }
 

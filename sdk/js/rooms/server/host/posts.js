@@ -22,30 +22,57 @@ export const describePost = (data) => decodeUse(String(data)) ?? { method: "", a
 /**
  * Runs the method that a post names, and rejects a post that is malformed or refused. If the method throws or the room is being deleted,
  * the sender is asked to retry. The exception is only reported, because the SDK's own retry would reload the room. A post of `postFailed`
- * from the room itself runs that hook again, and a deleted room refuses it, so that it becomes a dead letter.
+ * from the room itself runs that hook again. Unless the hook takes it, the room refuses it, so that it becomes a dead letter.
  * @param {Host} host @param {Buffer} data @param {string} from
  */
 export async function receivePost(host, data, from) {
   const use = decodeUse(String(data));
   if (!use) throw new CloseError(REFUSED, 'a post to a typed room must be ["method", argument, ...]');
 
-  const { method, args } = use, { object } = host.instance, isOwnFailure = method === "postFailed" && from === host.room.name;
+  const { method, args } = use, isOwnFailure = method === "postFailed" && from === host.room.name;
   if (host.record.phase === "deleted") {
     if (isOwnFailure) throw new CloseError(REFUSED, "deleted");
     throw new CloseError(TRY_LATER, "the room is being deleted"); // its successor gets the post
   }
 
-  const action = () => isOwnFailure ? object.postFailed?.(args[0]) : host.instance.method(method)(...args);
-  const { refused } = await host.runIfPresent({ name: method, action, caller: { from }, lacksCaller: isOwnFailure }).catch((error) => {
+  /** @param {unknown} error @returns {never} */
+  const askForRetry = (error) => {
     host.report(error);
     throw new CloseError(TRY_LATER, `${method} has thrown; see the log of the target's backend`);
-  });
-  if (refused && !isOwnFailure) throw new CloseError(REFUSED, refused);
+  };
+  if (isOwnFailure) {
+    const isTaken = await offerFailure(host, args[0]).catch(askForRetry);
+    if (!isTaken) throw new CloseError(REFUSED, "unhandled");
+    return;
+  }
+
+  const action = () => host.instance.method(method)(...args);
+  const { refused } = await host.runIfPresent({ name: method, action, caller: { from } }).catch(askForRetry);
+  if (refused) throw new CloseError(REFUSED, refused);
+}
+
+/**
+ * Runs the room's `postFailed`, and reports whether it has taken the post. A hook that has no effect has probably overlooked it.
+ * @param {Host} host @param {FailedPost} failed
+ */
+async function offerFailure(host, failed) {
+  const { effects } = host;
+  /** @type {unknown} */
+  let result;
+  const action = () => {
+    result = host.instance.object.postFailed?.(failed);
+    return result;
+  };
+  await host.run({ name: "postFailed", action, lacksCaller: true });
+
+  const verdict = await result;
+  if (verdict === "keep") return false;
+  return verdict === "discard" || host.effects > effects;
 }
 
 /**
  * Runs the room's `postFailed`. If that throws, the room reports the exception and posts the failure to itself, so that it is retried like
- * any other post. It returns "keep", for a dead letter, if the room is deleted or that retry has failed too.
+ * any other post. It returns "keep", for a dead letter, if the hook does not take the post, the room is deleted, or the retry has failed.
  * @param {Host} host @param {PostFailure} failure @returns {Promise<"keep" | undefined>}
  */
 export async function receiveFailure(host, { target, data, reason, detail }) {
@@ -57,7 +84,8 @@ export async function receiveFailure(host, { target, data, reason, detail }) {
   if (isRetry || host.record.phase === "deleted") return "keep";
 
   try {
-    await host.run({ name: "postFailed", action: () => host.instance.object.postFailed?.(failed), lacksCaller: true });
+    const isTaken = await offerFailure(host, failed);
+    if (!isTaken) return "keep";
   } catch (error) {
     host.report(error);
     host.room.post(host.room.name, retry); // if that throws too, the SDK reloads the room and tries again
