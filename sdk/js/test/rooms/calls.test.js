@@ -243,6 +243,20 @@ test("code that outlives its function changes nothing, ends no process, and is r
   assert.match(game.failures[0].message, /after its function has returned/);
 });
 
+test("a timer that writes to a part of the state that it has kept is reported", async (t) => {
+  class Fuse extends Room {
+    state = { bombs: [] };
+    light = call(() => {
+      const { bombs } = this.state;
+      setImmediate(() => bombs.push("boom"));
+    });
+  }
+  const game = await start(t, { fuse: Fuse }, { allowFailures: true }), fuse = game.as("ann").fuse("1");
+  await fuse.light();
+  await fuse.light();
+  assert.match(game.failures[0].message, /fuse\.light.*after its function has returned/);
+});
+
 test("an event that join sends reaches the user who joins", async (t) => {
   class Door extends Room {
     welcomed = event();

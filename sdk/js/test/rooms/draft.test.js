@@ -67,7 +67,10 @@ const ON_RECORDS = [
   (record, s) => s.store(Object.fromEntries(Object.entries(record).reverse())),
   (record, s) => Object.values(record).map((each) => s.keep(each)),
   (record, s) => KEYS.map((key) => [key in record, Object.hasOwn(record, key), record[key] === s.pick(s.kept)]),
-  (record, s) => _.merge(record, { [s.pick(["d", "e"])]: { n: s.index() } }),
+  (record, s) => {
+    const key = s.pick(["d", "e"]);
+    return _.merge(record, { [key]: Array.isArray(record[key]) ? [s.index()] : { n: s.index() } });
+  },
   (record, s) => _.unset(record, s.pick(KEYS)),
   (record, s) => s.store(_.mapValues(record, (each) => [each])),
   (record, s) => s.store(z.record(z.string(), z.unknown()).parse(record)),

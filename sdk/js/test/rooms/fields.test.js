@@ -51,3 +51,16 @@ test("private fields, schemas and the services that all rooms share keep working
   assert.deepEqual(await room.tick((object) => object.step()), { value: [1, true] });
   assert.deepEqual([pool.steps, cache.size, logger.lines], [1, 1, ["a"]]);
 });
+
+test("a write through a part of the state that an earlier call has kept fails, but a read works", async () => {
+  const room = loadAlone(class Fight extends Room {
+    state = { boss: { life: 9, loot: ["axe"] } };
+  });
+  let boss;
+  await room.run(({ state }) => void (boss = state.boss));
+  const writes = [() => boss.life--, () => delete boss.life, () => boss.loot.push("bow"), () => boss.loot.pop(), () => boss.loot.splice(0, 1)];
+  for (const write of writes) {
+    for (const run of [room.run, room.tick]) await assert.rejects(run(write), /reference to state\.boss(\.loot)? was kept from an earlier function/);
+  }
+  assert.deepEqual(await room.run(() => [boss.life, boss.loot.map(String)]), { value: [9, ["axe"]] });
+});

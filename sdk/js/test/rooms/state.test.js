@@ -208,3 +208,16 @@ test("a function that settles after its timeout leaves a room's own object alone
   await until(() => true);
   assert.deepEqual(list, [1]);
 });
+
+test("a list that is used as a map fails the function, because its keys would be lost", async () => {
+  const room = loadAlone(class Quiz extends Room {
+    state = { scores: [], row: [0] };
+  });
+  const writes = [({ state }) => void (state.scores.ann = 5), ({ state }) => void ((state.scores = []).ann = 5)];
+  for (const run of [room.run, room.tick]) {
+    for (const write of writes) await assert.rejects(run(write), /state\.scores\.ann cannot be saved, because state\.scores is a list/);
+    await run(({ state }) => void (state.row[-1] = 1, state.row.length = 0, state.word = /a/.exec("a")));
+  }
+  assert.deepEqual(room.state, { scores: [], row: [], word: ["a"] });
+  await assert.rejects(room.run(({ state }) => void (state.word.ann = 5)), /state\.word is a list/);
+});

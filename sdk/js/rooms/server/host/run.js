@@ -105,6 +105,13 @@ export function currentRun() {
   return run?.hasEnded ? run.context.runAfterEnd(run) : run;
 }
 
+/** Fails the room's running function. Other code only gets a report, because an exception would end the process. @param {RoomContext} context @param {string} path */
+function rejectLateWrite(context, path) {
+  const stored = storedRun(), run = stored?.context === context ? stored : undefined;
+  if (!run || run.hasEnded) return void context.runAfterEnd(run);
+  throw new TypeError(`this reference to ${path} was kept from an earlier function, so a change would be lost; keep an ID, and read it from this.state`);
+}
+
 /** @param {Pick<Session, "user" | "name" | "info">} session @returns {Caller} */
 export function callerOf(session) {
   const { user, name, info } = session;
@@ -158,7 +165,8 @@ export class Run {
     this.#admitted = admitted;
     if (access !== "write") return;
     const constants = new ConstantGuard(context.id, (text) => this.warn("constant", text));
-    this.#writing = { transaction: engine.begin(state, { constants, builtins: this.builtins }), constants };
+    const transaction = engine.begin(state, { constants, builtins: this.builtins, onLateWrite: (path) => rejectLateWrite(context, path) });
+    this.#writing = { transaction, constants };
   }
 
   /** Calls a function with this run as the current one. @template T @param {() => T} action */

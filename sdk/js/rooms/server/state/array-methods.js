@@ -22,19 +22,19 @@ function select(node, native, [callback, self]) {
 
 /** @type {Method} */
 const insert = (node, native, items) => {
-  const content = node.ownContent(), start = native === Array.prototype.push ? content.length : 0;
+  const content = node.writableContent(), start = native === Array.prototype.push ? content.length : 0;
   return native.apply(content, items.map((item, i) => node.accept(item, start + i)));
 };
 
 /** @type {Method} */
 function remove(node, native) {
-  const content = node.ownContent();
+  const content = node.writableContent();
   return node.release(native.call(content), native === Array.prototype.pop ? content.length : 0);
 }
 
 /** @type {Method} */
 function splice(node, native, args) {
-  const content = node.ownContent(), index = Math.trunc(args[0]) || 0;
+  const content = node.writableContent(), index = Math.trunc(args[0]) || 0;
   const start = index < 0 ? Math.max(content.length + index, 0) : Math.min(index, content.length);
   /** @type {unknown[]} */
   const removed = native.apply(content, args.map((arg, i) => i < 2 ? arg : node.accept(arg, start + i - 2)));

@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { step } from "../../shared/json.js";
 import { fasterMethodsOf } from "./array-methods.js";
+import { isName, namedKeyError } from "./named-keys.js";
 import { FORBIDDEN_KEY } from "./prototype-pollution.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 /** @import { Draft } from "./draft.js" */
@@ -82,6 +83,12 @@ export class DraftNode {
     return this.content;
   }
 
+  /** Like `ownContent`, for a write. */
+  writableContent() {
+    if (this.draft.hasEnded) this.draft.onLateWrite(this.path());
+    return this.ownContent();
+  }
+
   /** Returns what the function gets for a value of the content, and keeps a new node in its slot. @param {unknown} slot @param {string | number} key */
   read(slot, key) {
     if (typeof slot !== "object" || !slot || slot instanceof DraftNode || slot instanceof Added) return this.release(slot, key);
@@ -131,8 +138,9 @@ export class DraftNode {
   /** @param {any} target @param {string | symbol} key @param {unknown} value */
   set(target, key, value) {
     if (key === "__proto__") throw new TypeError(`${this.path()} ${FORBIDDEN_KEY}`);
+    if (Array.isArray(target) && isName(key)) throw namedKeyError(this.path(), key);
     if (this.isLocked) target[key] = value;
-    this.ownContent()[key] = typeof key === "symbol" ? value : this.accept(value, key);
+    this.writableContent()[key] = typeof key === "symbol" ? value : this.accept(value, key);
     return true;
   }
 
@@ -144,7 +152,7 @@ export class DraftNode {
   /** @param {any} target @param {string | symbol} key */
   deleteProperty(target, key) {
     if (this.isLocked) delete target[key];
-    return Reflect.deleteProperty(this.ownContent(), key);
+    return Reflect.deleteProperty(this.writableContent(), key);
   }
 
   ownKeys() {

@@ -24,6 +24,7 @@ export const drafts = { begin: (state, guards) => new Draft(state, guards) };
 export class Draft {
   /** The nodes of objects that may be in several places. @type {Map<object, DraftNode> | undefined} */
   aliasedNodes;
+  hasEnded = false;
   #id = ++lastID;
   /** Wraps the state, so that a function can also replace it. */
   #root;
@@ -34,9 +35,10 @@ export class Draft {
   #hider = new PrototypeHider();
 
   /** @param {object} before @param {Guards} guards */
-  constructor(before, { constants, builtins }) {
+  constructor(before, { constants, builtins, onLateWrite }) {
     this.constants = constants;
     this.builtins = builtins;
+    this.onLateWrite = onLateWrite;
     this.aliased = aliasedIn(before);
     this.#root = new DraftNode(this, { state: before });
     this.#root.ownContent();
@@ -92,6 +94,7 @@ export class Draft {
 
   /** @param {boolean} hasSucceeded */
   end(hasSucceeded) {
+    this.hasEnded = true;
     this.#hider.end();
     if (!hasSucceeded) this.constants.search(this.#added); // no trap sees `p.bag = EMPTY` on an added object
   }

@@ -8,6 +8,7 @@
  * @typedef {object} Guards
  * @property {ConstantGuard} constants must learn of every object that the function adds
  * @property {BuiltinWatch} builtins
+ * @property {(path: string) => void} onLateWrite learns of a write through a part of the state that has outlived the function. It may throw
  */
 
 /**

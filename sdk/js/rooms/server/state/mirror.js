@@ -2,6 +2,7 @@
 
 import { MAX_DEPTH, checkJSON, isContainer, isPrimitive } from "../../shared/json.js";
 import { aliasError, aliasedIn, formatPath, placesOf, setAliased, withParts } from "./aliases.js";
+import { findName, namedKeyError } from "./named-keys.js";
 import { checkRoot, isTooDeep } from "./seal.js";
 import { shallowCopy } from "./shallow.js";
 import { Existing } from "./tag.js";
@@ -150,6 +151,7 @@ export class Mirror {
     const known = this.#copies.get(added);
     if (known) return known;
     if (!isContainer(added)) this.#fail();
+    this.#checkNames(added);
     const object = new Mutable(shallowCopy(added), { owner: this.#owner, slots: [], sealed: undefined, pass: 0 });
     const origin = this.#constants.note(added, () => this.#pathsOf(object)[0] ?? "the state");
     if (!this.#constants.isReadOnly(origin)) this.#copies.set(added, object);
@@ -175,6 +177,7 @@ export class Mirror {
 
   /** Updates the slots, and reports whether any has changed. @param {unknown[]} items @param {unknown[]} slots @param {number} depth */
   #compareItems(items, slots, depth) {
+    if (!items.length) this.#checkNames(items);
     let isChanged = items.length !== slots.length;
     for (let i = 0; i < items.length; i++) {
       const item = items[i], isObject = typeof item === "object" && item !== null, value = isObject ? this.#sealPart(items, i, item, depth) : item;
@@ -207,6 +210,12 @@ export class Mirror {
     if (size === slots.length) return isChanged;
     slots.length = size;
     return true;
+  }
+
+  /** @param {object} part */
+  #checkNames(part) {
+    const name = findName(part);
+    if (name) throw namedKeyError(this.#pathsOf(part)[0] ?? "state", name);
   }
 
   /** @returns {never} */

@@ -4,6 +4,7 @@ import { MAX_DEPTH, checkJSON, isContainer, isPrimitive, step } from "../../shar
 import { setAliased, withParts } from "./aliases.js";
 import { deepCopy } from "./copy.js";
 import { Added, DraftNode, nodeOf } from "./draft-node.js";
+import { findName, namedKeyError } from "./named-keys.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 /** @import { Origin } from "./constants.js" */
 /** @import { Draft } from "./draft.js" */
@@ -97,6 +98,8 @@ export class Sealer {
     if (node?.draft === this.#draft) return this.#sealNode(node, place);
     const object = node ? deepCopy(value, pathOf(place)) : value;
     if (!isContainer(object)) return checkJSON(object, pathOf(place));
+    const name = findName(object);
+    if (name) throw namedKeyError(pathOf(place), name);
 
     const origin = constants.note(object, pathTo(place));
     if (origin.place && !constants.isReadOnly(origin)) return this.#sealAgain(origin.place, place);
