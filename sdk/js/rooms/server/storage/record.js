@@ -123,7 +123,7 @@ export class RoomRecord {
 
   /**
    * Migrates a saved state, and fills in the class's new fields. It throws if the state needs a conversion that it has not had.
-   * @param {Saved} saved @param {unknown} first @param {Kind} kind @param {Definition} object @param {Attempt} attempt
+   * @param {Saved} saved @param {unknown} first @param {Kind} kind @param {Instance["object"]} object @param {Attempt} attempt
    */
   #convert(saved, first, kind, object, attempt) {
     const compare = (/** @type {unknown} */ state) => new ShapeChange(state, saved.shape ?? shapeOfFields(saved.fields), this.#shape, first);
