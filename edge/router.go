@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/bridge"
@@ -64,6 +65,8 @@ type Deps struct {
 	DialLane func(ctx context.Context, to wire.LeaseID, main net.Conn) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
+	// MayAttach, if set, can reject a backend whose secret is valid. It must not block.
+	MayAttach func(app wire.AppID, secret wire.Secret, from netip.Addr) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
 	OnAttached func(wire.BackendID)
 	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.
@@ -139,6 +142,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 
 	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, DialBeside: deps.DialLane, Probe: deps.Probe})
 	r.owner.Remote = r.bridge
+	r.owner.MayAttach = deps.MayAttach
 	r.owner.OnAttached = deps.OnAttached
 	r.owner.OnProcess = deps.OnProcess
 	r.owner.Follow = deps.Follow

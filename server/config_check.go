@@ -20,6 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/dev"
 	"github.com/trunkline-edge/trunkline/server/usage"
 )
 
@@ -50,7 +51,7 @@ func (s *Config) CheckServe() error {
 	case s.DataDir == "":
 		return errors.New("missing --data-dir; set a directory, or use 'trunkline dev' to run in memory")
 	}
-	return nil
+	return dev.CheckNotDevelopment(s.DataDir)
 }
 
 func (s *Config) checkNames() error {

@@ -1,11 +1,16 @@
 package main
 
 import (
+	"context"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,6 +31,62 @@ func TestDevWarnsOfABackendOfAnotherApp(t *testing.T) {
 	}
 	a.stop(t)
 	t.Cleanup(func() { <-ended })
+}
+
+func TestDevAdmitsOtherMachinesOnlyWithAPrivateSecret(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	const private = "5f0c1d7e9a3b4c68a2e7d1f09b8c3a46"
+	a.mustRun(t, "", "apps", "secret", "add", "dev", "--secret-file", writeFile(t, "secret", private, 0o600))
+
+	// A backend reaches the node through a proxy on loopback, as other devices do through a starter's Vite.
+	attach := func(header, secret string) error {
+		proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(&url.URL{Scheme: "http", Host: a.ports.Client[0]})
+			r.Out.Header.Set(header, "192.0.2.7")
+		}})
+		defer proxy.Close()
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		cfg := sdk.BackendConfig{Addrs: []string{proxy.URL}, Secret: sdk.Secret(secret), Plain: true, OnAttached: func(string) { stop() }}
+		b, err := sdk.NewBackend(cfg, sdk.Handlers{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := b.Run(ctx); ctx.Err() == nil {
+			return err
+		}
+		return nil
+	}
+
+	for _, tc := range []struct {
+		header, secret string
+		isAdmitted     bool
+	}{
+		{"Via", server.DevSecret, false},
+		{"X-Forwarded-For", server.DevSecret, false},
+		{"Forwarded", server.DevSecret, false},
+		{"Via", "of an unlisted app", false},
+		{"Via", private, true},
+		{"X-Unrelated", server.DevSecret, true},
+	} {
+		if err := attach(tc.header, tc.secret); (err == nil) != tc.isAdmitted {
+			t.Errorf("%+v: got %v", tc, err)
+		}
+	}
+	a.err.await(t, "trunkline apps secret add dev")
+}
+
+func TestServeRejectsTheDataOfDev(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	startNode(t, "dev", "--data-dir", dir).stop(t)
+
+	term := newTestCLI("")
+	status := runCLI(t, term, withFreePorts("serve", "--tls", "off", "--data-dir", dir)...)
+	if status == 0 || !strings.Contains(term.err.String(), "secrets are published") {
+		t.Errorf("status %d: %s", status, term.err.String())
+	}
 }
 
 func TestDevPrintsOneURLFirstAndLogsOnlyWarnings(t *testing.T) {

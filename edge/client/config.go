@@ -109,7 +109,8 @@ type Config struct {
 	FinishWithin time.Duration
 	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int
-	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
+	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond. A tunnel through a local proxy then
+	// does not count as coming from loopback.
 	ExemptLoopback bool
 	// Ping is how often the server pings an idle client. It disconnects the client after two unanswered pings in a row.
 	Ping time.Duration

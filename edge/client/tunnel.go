@@ -38,10 +38,7 @@ func (u *upgradeRouter) serveTunnel() {
 	}
 
 	tunnels := u.srv.deps.Tunnels
-	remote := u.pc.RemoteAddr()
-	if u.addr != u.peerAddr() {
-		remote = net.TCPAddrFromAddrPort(netip.AddrPortFrom(u.addr, 0))
-	}
+	remote := u.backendAddr()
 
 	switch {
 	case tunnels == nil:
@@ -57,6 +54,20 @@ func (u *upgradeRouter) serveTunnel() {
 	default:
 		u.passToTunnels(remote)
 	}
+}
+
+// backendAddr returns the address of the backend that opens a tunnel. Where loopback is privileged, a backend behind an untrusted proxy
+// gets the unspecified address instead of the proxy's.
+func (u *upgradeRouter) backendAddr() net.Addr {
+	hasHeader := func(name string) bool { return len(u.head.Values(name)) > 0 }
+	isProxied := hasHeader("Via") || hasHeader("Forwarded") || hasHeader("X-Forwarded-For")
+	switch {
+	case u.addr != u.peerAddr():
+		return net.TCPAddrFromAddrPort(netip.AddrPortFrom(u.addr, 0))
+	case u.srv.cfg.ExemptLoopback && isProxied:
+		return &net.TCPAddr{IP: net.IPv4zero}
+	}
+	return u.pc.RemoteAddr()
 }
 
 func (u *upgradeRouter) passToTunnels(remote net.Addr) {

@@ -47,6 +47,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -112,6 +113,8 @@ type Deps struct {
 	Legacy Protocol
 	// RoomsEnd reports whether an app's rooms end with their backend, so that no other backend can run them. It is required.
 	RoomsEnd func(wire.AppID) bool
+	// MayAttach, if set, can reject a backend whose secret is valid. It must not block.
+	MayAttach func(app wire.AppID, secret wire.Secret, from netip.Addr) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches.
 	OnAttached func(wire.BackendID)
 	// OnProcess, if set, is called on a tunnel's reader with each report of an agent.

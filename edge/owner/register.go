@@ -45,6 +45,10 @@ type registrar struct {
 // reason if the secret is rejected, the node is draining, a limit is reached or the registration fails.
 func (r *registrar) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) {
 	app, refusal := r.authenticate(reg)
+	if mayAttach := r.deps.MayAttach; refusal == "" && mayAttach != nil && !mayAttach(app, reg.Secret, ratelimit.Addr(remote)) {
+		refusal = refusedApp
+	}
+
 	switch {
 	case refusal != "" && r.mayAwaitRestore(reg):
 		conn.Close(refusedEmptyCluster) // this reason lets a native backend retry

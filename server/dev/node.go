@@ -90,6 +90,7 @@ func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
 	cfg.OwnsNoStore = true
 	deps.Tunnel.LegacyIdle = 24 * time.Hour
 	deps.Tunnel.OnWrongPort = n.warnOfWrongPort
+	deps.MayAttach = n.mayAttach
 
 	onAttached := deps.OnAttached
 	deps.OnAttached = func(id wire.BackendID) {
@@ -147,10 +148,15 @@ func (n *Node) Joined(ctx context.Context) error {
 		return nil
 	}
 
-	if err := create(placement.SecretOf(Secret), placement.AppSettings{}); err != nil || n.bots == nil {
+	if err := create(placement.SecretOf(Secret), placement.AppSettings{}); err != nil {
 		return err
 	}
-	return create(placement.SecretOf(bots.Secret), placement.AppSettings{Name: "bots"})
+	if n.bots != nil {
+		if err := create(placement.SecretOf(bots.Secret), placement.AppSettings{Name: "bots"}); err != nil {
+			return err
+		}
+	}
+	return n.markDataDir()
 }
 
 // Up prints the startup banner, and passes the node's client and tunnel addresses to the bots so that they can connect.

@@ -114,6 +114,18 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project.checkDebugger()
 }
 
+// With --host, other devices reach the node through Vite, whose connections come from this machine.
+func TestStarterAdmitsNoBackendThroughVite(t *testing.T) {
+	project := newStarter(t)
+	project.run("npm", "install", "--prefer-offline", "--no-audit", "--no-fund")
+	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev", "--", "--port", "0"), nil)
+	script := fmt.Sprintf(`import { serve } from "@trunkline/backend";
+		serve({ nodes: %q, secret: "dev-secret", plain: true, store: false }, {});`, project.lastPrinted(`Play at (\S+)`)+"node")
+	harness.Start(t, "backend", project.command("node", "--input-type=module", "-e", script), nil)
+	project.lastPrinted(`(rejected a backend) on another machine`)
+	project.interruptDev()
+}
+
 // starterProject is a folder that `trunkline new` has written.
 type starterProject struct {
 	t       *testing.T

@@ -62,7 +62,8 @@ async function awaitPorts() {
 
 /** Starts Vite, which serves the client and proxies /node, so that other devices can reach the node too. */
 async function startVite() {
-  const toNode = { target: nodeUrl, ws: true, rewrite: (path: string) => path.slice("/node".length) };
+  const headers = { via: "1.1 vite" }; // or the node would take other devices for this machine, and accept their backends
+  const toNode = { target: nodeUrl, ws: true, headers, rewrite: (path: string) => path.slice("/node".length) };
   const proxy = {
     // Vite cannot proxy WebTransport. `changeOrigin` makes the node advertise its own address instead.
     "/node/webtransport.json": { ...toNode, changeOrigin: true },
