@@ -61,6 +61,8 @@ with_database() {
 check_database() {
   use_newest_program
   trunkline store set-aside --store "$database" --prefix "$1" --to-prefix "$1"
+  # An unfinished restore has stopped the backends, and may have replaced the cluster that the store's mark names.
+  if [ -e /opt/game/restore ] && trunkline store probe --store "$database" --prefix game 2>/dev/null; then return; fi
   reject_other_clusters "$2" --store "$database" --prefix game
 }
 
