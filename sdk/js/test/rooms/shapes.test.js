@@ -74,6 +74,13 @@ for (const [name, before, state, after, problem] of [
   });
 }
 
+test("a migration that converts a name does not excuse a type, nor the reverse", () => {
+  const saved = savedBy({ coins: 0, level: 0 }, { coins: 5, level: 2 });
+  const load = (migrate) => reload(classOf({ gold: 0, level: { rank: 0 } }, { version: 2, migrate }), saved);
+  assert.throws(() => load(({ coins, level }) => ({ gold: coins, level })), /state.level has the type number/);
+  assert.throws(() => load(({ coins, level }) => ({ coins, level: { rank: level } })), /lost state.coins and gained state.gold/);
+});
+
 test("a migration may keep the old field beside the new one, or delete it and set none", () => {
   const saved = savedBy({ coins: 0 }, { coins: 5 }), load = (migrate) => reload(classOf({ gold: 0, gems: 1 }, { version: 2, migrate }), saved).state;
   assert.deepEqual(load((old) => ({ ...old, gold: old.coins })), { coins: 5, gold: 5, gems: 1 });

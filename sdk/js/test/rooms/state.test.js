@@ -219,5 +219,7 @@ test("a list that is used as a map fails the function, because its keys would be
     await run(({ state }) => void (state.row[-1] = 1, state.row.length = 0, state.word = /a/.exec("a")));
   }
   assert.deepEqual(room.state, { scores: [], row: [], word: ["a"] });
-  await assert.rejects(room.run(({ state }) => void (state.word.ann = 5)), /state\.word is a list/);
+  for (const key of ["ann", "-ann", "76561198000000001", "007"]) {
+    await assert.rejects(room.run(({ state }) => void (state.word[key] = 5)), /state\.word is a list/);
+  }
 });

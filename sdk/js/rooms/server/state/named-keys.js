@@ -3,7 +3,11 @@
 import { step } from "../../shared/json.js";
 
 /** A write beyond a grid's edge, such as `row[-1] = 0`, is no name. @param {string | symbol} key @returns {key is string} */
-export const isName = (key) => typeof key === "string" && key !== "length" && Number.isNaN(Number(key));
+export function isName(key) {
+  if (typeof key !== "string" || key === "length") return false;
+  const number = Number(key);
+  return !(number < 0) && String(number >>> 0) !== key; // a long numeric ID is no index
+}
 
 /**
  * Returns a name in a list that is used as a map. Listing the keys of every list would be too slow, so it skips those that have items.

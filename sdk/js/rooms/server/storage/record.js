@@ -130,7 +130,7 @@ export class RoomRecord {
     const unmigrated = compare(saved.state);
     const state = migrate(saved, kind, object, attempt);
     const change = compare(state);
-    const isConverted = !change.equals(unmigrated); // a migration may exist only for another change, or because classes share a version
+    const isConverted = change.isConvertedFrom(unmigrated); // a migration may exist only for another change, or because classes share a version
 
     attempt("constructor", () => {
       if (change.conflict && !isConverted || change.added.length && !steadyKinds.has(kind)) {

@@ -107,10 +107,11 @@ export class ShapeChange {
     return `the class has lost ${this.removed[0]} and gained ${appeared}`;
   }
 
-  /** Reports whether another state differs from the class in the same ways. @param {ShapeChange} other */
-  equals(other) {
-    const [ours, theirs] = [this, other].map(({ added, removed, doubtful, retyped }) => [added.map(({ path }) => path), removed, doubtful, retyped]);
-    return isDeepStrictEqual(ours, theirs);
+  /** Reports whether a migration has left no old type, and has dealt with a lost or gained field. @param {ShapeChange} unmigrated */
+  isConvertedFrom(unmigrated) {
+    if (this.retyped.some((change) => unmigrated.retyped.includes(change))) return false;
+    const [after, before] = [this, unmigrated].map(({ added, removed, doubtful }) => [added.map(({ path }) => path), removed, doubtful]);
+    return !isDeepStrictEqual(after, before);
   }
 
   /** Gives the new fields their initial values, in place. */
