@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -26,6 +27,8 @@ type statusOutput struct {
 	Cluster *admin.ClusterStatus `json:"cluster,omitempty"`
 	// ClusterError is set instead of Cluster if the request for the cluster's status failed.
 	ClusterError string `json:"clusterError,omitempty"`
+	// Warnings name the backends that get no room because of their store.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
@@ -39,11 +42,16 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 	}
 
 	out := statusOutput{Status: st, Checks: ready.Checks}
+	var listing sync.WaitGroup // both requests may wait for an unresponsive node
+	if st.Backends > 0 {
+		listing.Go(func() { out.Warnings = storeWarnings(ctx, client) })
+	}
 	if cluster, err := client.ClusterStatus(ctx); err != nil {
 		out.ClusterError = err.Error()
 	} else {
 		out.Cluster = &cluster
 	}
+	listing.Wait()
 
 	return c.print(w, out, func(t io.Writer) {
 		writeStatusRows(t, st, ready.Checks, out.Cluster)
@@ -52,7 +60,26 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		} else if out.Cluster.Cluster != "" { // empty until the node has joined
 			writeClusterRows(t, out.Cluster)
 		}
+		if len(out.Warnings) > 0 {
+			writeRow(t, "")
+		}
+		for _, warning := range out.Warnings {
+			writeRow(t, warning)
+		}
 	})
+}
+
+func storeWarnings(ctx context.Context, client *admin.Client) (warnings []string) {
+	backends, err := client.Backends(ctx, "")
+	if err != nil {
+		return []string{"Cannot check the backends' stores: " + err.Error()}
+	}
+	for _, b := range backends {
+		if b.OtherStore {
+			warnings = append(warnings, explainStoreProblem(b))
+		}
+	}
+	return warnings
 }
 
 type healthCommand struct{ adminFlags }

@@ -123,6 +123,8 @@ func TestDeployWithTheWrongStoreDestroysNothing(t *testing.T) {
 	f.expectFetch(t, http.MethodGet, "auction", "", `503 {"code":"no_backend","message":"No backend has the room's store`)
 	f.awaitOverdue(t, "the room's store")
 	f.expect(t, `(?s)other-store.*adopt-store \d+`, "backends")
+	f.expect(t, `(?s)ready +yes.*gets no room, because it lacks its app's store.*adopt-store \d+`, "status")
+	f.expect(t, `(?s)"warnings":.*adopt-store \d+`, "status", "--json")
 	f.expect(t, "No backend has its store", "rooms", "why", "auction")
 	f.expect(t, "cannot open.*adopt-store", "rooms", "why", "new-room")
 	stop()

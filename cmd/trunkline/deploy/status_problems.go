@@ -255,15 +255,21 @@ func (d *diagnosis) checkBackends(h HostStatus) {
 		d.add("backend-down", h.Name, fmt.Sprintf("Release %s has %d of %d backends connected.", h.Release, connected, h.Processes),
 			"Find the cause with 'npm run logs'. 'npm run deploy' starts them again, and 'npm run rollback' undoes a bad release.")
 	}
-	if names := slices.Concat(byState[BackendFailed], byState[BackendDegraded], byState[BackendOtherStore]); len(names) > 0 {
+	if names := slices.Concat(byState[BackendFailed], byState[BackendDegraded]); len(names) > 0 {
 		d.add("backend-unhealthy", h.Name, "These backends take no new rooms, usually because they cannot save: "+strings.Join(names, ", "),
 			"Find the cause with 'npm run logs'.")
+	}
+	if names := byState[BackendOtherStore]; len(names) > 0 {
+		d.add("backend-unhealthy", h.Name, "These backends get no room, because their store is wrong, foreign or outdated: "+strings.Join(names, ", "),
+			"Correct DATABASE_URL. If the change is intended, run: npm run admin -- apps adopt-store "+names[0])
 	}
 }
 
 // checkServed also applies during a deploy. Draining one host is an operator's choice, but draining all stops the game.
 func (d *diagnosis) checkServed() {
-	isServed := slices.ContainsFunc(d.Backends, func(b BackendStatus) bool { return b.State != BackendDown && b.State != BackendDraining })
+	isServed := slices.ContainsFunc(d.Backends, func(b BackendStatus) bool {
+		return b.State != BackendDown && b.State != BackendDraining && b.State != BackendOtherStore
+	})
 	isKnown := slices.ContainsFunc(d.reached, func(h HostStatus) bool { return h.Node != nil && h.Node.State == NodeReady })
 	if d.Release != "" && isKnown && !isServed {
 		d.add("no-backend", "", "No backend serves the game.", "Find the cause with 'npm run logs' and 'npm run admin -- backends'.")

@@ -116,6 +116,8 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"one process missing", single, func(s *Status) { s.Hosts[0].Processes = 2 }, "backend-down@a", "npm run logs"},
 		{"only backend down", single, func(s *Status) { s.Backends[0].State = BackendDown }, "backend-down@a no-backend", ""},
 		{"backend cannot save", three, func(s *Status) { s.Backends[1].State = BackendFailed }, "backend-unhealthy@b", ""},
+		{"one store rejected", three, func(s *Status) { s.Backends[1].State = BackendOtherStore }, "backend-unhealthy@b", "apps adopt-store"},
+		{"only store rejected", single, func(s *Status) { s.Backends[0].State = BackendOtherStore }, "backend-unhealthy@a no-backend", ""},
 		{"one host drained", three, func(s *Status) { s.Backends[1].State = BackendDraining }, "", ""},
 		{"all hosts drained", single, func(s *Status) { s.Backends[0].State = BackendDraining }, "no-backend", ""},
 
