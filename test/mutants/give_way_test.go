@@ -11,7 +11,7 @@ var giveWayMutants = []mutant{
 	{"a stay keeps no room with a dead server", "server/moves/evacuator.go", "if !b.hasStore {\n\t\treturn nil\n", "if false {\n\t\treturn nil\n", "server/moves", "ReturnsAtOnce"},
 	{"a room that throws everywhere rests", "edge/owner/move_failure.go", "series.movedTo != 0", "false", "edge", "FailsEverywhere"},
 	{"a later request excuses no hang", "agent/hang_limit.go", "began.Sub(silentSince) <= probeAfter", "began != nil", "agent", "UntilItsRequestTimesOut"},
-	{"a lost mount loads no room", "sdk/internal/commit/room_writer.go", "w.bucket.confirmID(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
+	{"a lost mount loads no room", "sdk/internal/commit/room_writer.go", "w.bucket.confirmLoad(ctx, w.id)", "error(nil)", "sdk", "BelowALostMount"},
 	{"a failed write makes the check write", "sdk/internal/commit/monitor.go", "wrote = mustWrite || ", "wrote = mustWrite && ", "sdk/internal/commit", "HealthFollowsTheStore"},
 	{"only a probe shows a hang", "agent/hang.go", "return w.probe(ctx)", "return w.probe(ctx) && !chans.Sleep(ctx, probeTimeout/2)", "agent", "LongPollIsNoHang"},
 }

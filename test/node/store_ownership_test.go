@@ -205,9 +205,10 @@ func TestRunningBackendNoticesThatItsStoreWentBack(t *testing.T) {
 		time.Sleep(2 * time.Minute) // the generation rises
 		harness.Check(a.t, os.RemoveAll(a.dir))
 		harness.Check(a.t, os.CopyFS(a.dir, os.DirFS(string(old))))
-		a.expectPost("new", "200 1")
-		harness.WaitFor(a.t, "the rejection", func() bool { return a.node.Backends(a.app)["first"].StoreProblem == admin.StoreOutdated })
 		a.expectPost("lobby", "503 ")
+		a.expectRejected("first", admin.StoreOutdated)
+		a.adopt("first")
+		a.expectPost("lobby", "200 2")
 	})
 }
 

@@ -87,6 +87,16 @@ func Read(ctx context.Context, bucket store.Bucket) (Mark, Files, error) {
 	return Mark{}, nil, errors.New("the files store/cluster-* keep changing")
 }
 
+// ReadGeneration returns the generation of a store's newest mark, or 0 if it has none. It takes a single call.
+func ReadGeneration(ctx context.Context, bucket store.Bucket) (uint32, error) {
+	files, err := bucket.List(ctx, folder)
+	names := Files(files).marks()
+	if err != nil || len(names) == 0 {
+		return 0, err
+	}
+	return parseMark(names[len(names)-1], nil).Generation, nil
+}
+
 // marks returns the names of the marks, oldest first.
 func (f Files) marks() []string {
 	names := slices.DeleteFunc(slices.Clone(f), func(name string) bool { return !markName.MatchString(name) })

@@ -51,6 +51,7 @@ func (e bucketError) Unwrap() error { return e.error }
 type StoreMonitor struct {
 	watchedBucket // for the calls of rooms
 	identity      storeIdentity
+	generation    generationGuard
 	health        storeHealth
 	probe         writeProbe
 
@@ -86,6 +87,7 @@ type checkCall struct {
 func NewStoreMonitor(bucket store.Bucket, log *slog.Logger) *StoreMonitor {
 	m := &StoreMonitor{due: make(chan struct{}, 1)}
 	m.watchedBucket = watchedBucket{bucket, m.watchRoomCall}
+	m.generation = generationGuard{bucket: m.watchedBucket, rewound: make(chan struct{}, 1)}
 	m.health.log = log
 	m.identity.log = log
 	if lister, ok := bucket.(store.FolderLister); ok {
@@ -186,6 +188,16 @@ func (m *StoreMonitor) confirmID(ctx context.Context, room wire.RoomID) error {
 		m.requestWrite()
 	}
 	return err
+}
+
+// confirmLoad checks the store's ID and its generation concurrently, for a room that is being loaded.
+func (m *StoreMonitor) confirmLoad(ctx context.Context, room wire.RoomID) error {
+	var checking sync.WaitGroup
+	var generationErr error
+	checking.Go(func() { generationErr = m.generation.check(ctx) })
+	idErr := m.confirmID(ctx, room)
+	checking.Wait()
+	return cmp.Or(idErr, generationErr)
 }
 
 // confirmNewRoom checks the store's ID before a room's first state is written, and returns a failure as a bucketError. If the store's mount

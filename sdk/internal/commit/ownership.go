@@ -42,6 +42,7 @@ type Ownership struct {
 	mu       sync.Mutex // guards the fields up to turn
 	link     *nodeLink  // the newest tunnel, or nil
 	verdict  verdict
+	raised   uint32 // the generation of the backend's last raise in this cluster
 	hint     wire.StoreHint
 	presence storemarks.Presence // zero before the store is first accepted
 
@@ -113,6 +114,7 @@ func (o *Ownership) Attach(node Node) {
 	defer o.mu.Unlock()
 	if o.link == nil || o.link.cluster != link.cluster {
 		o.verdict = verdict{fault: wire.StoreUnchecked}
+		o.raised = 0
 		o.monitor.hold.engage()
 	}
 	if o.link != nil {
@@ -143,9 +145,28 @@ func (o *Ownership) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 		case <-o.wake:
+		case <-o.monitor.generation.rewound:
+			o.withdrawVerdict()
 		case <-time.After(stepInterval):
 		}
 	}
+}
+
+// withdrawVerdict makes the rooms' calls to an accepted store wait until it has been examined again.
+func (o *Ownership) withdrawVerdict() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.verdict.generation != 0 {
+		o.verdict = verdict{fault: wire.StoreUnchecked}
+		o.monitor.hold.engage()
+	}
+}
+
+// leastGeneration returns the generation below which the store is outdated. Before feature level 8, the terms have none.
+func (o *Ownership) leastGeneration(terms wire.StoreTerms) uint32 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return max(terms.Generation, o.raised)
 }
 
 // RaiseLast makes copies from before the last commits outdated. Call it before a stopping backend closes its tunnel.
@@ -254,7 +275,8 @@ func (o *Ownership) examine(ctx context.Context, terms wire.StoreTerms, link *no
 	}
 	o.setHint(mark)
 
-	next := storemarks.Mark{Generation: max(mark.Generation, terms.Generation) + 1, Store: o.monitor.identity.id, Owner: storemarks.OwnerOf(terms)}
+	least := o.leastGeneration(terms)
+	next := storemarks.Mark{Generation: max(mark.Generation, least) + 1, Store: o.monitor.identity.id, Owner: storemarks.OwnerOf(terms)}
 	wasCleanedUp := mark.Generation == 0 && o.current().generation != 0
 	switch {
 	case terms.Adopt:
@@ -267,7 +289,7 @@ func (o *Ownership) examine(ctx context.Context, terms wire.StoreTerms, link *no
 		return verdict{}, nil, nil
 	case o.isOther(terms):
 		return verdict{isOther: true, isReplaced: o.currentPresence() != storemarks.Presence{}}, nil, nil
-	case mark.Generation < terms.Generation && !wasCleanedUp:
+	case mark.Generation < least && !wasCleanedUp:
 		return verdict{fault: wire.StoreOutdated}, nil, nil
 	}
 	return o.raise(ctx, next, terms, link)
@@ -323,6 +345,8 @@ func (o *Ownership) decide(link *nodeLink, v verdict) {
 
 	former := o.verdict
 	o.verdict = v
+	o.raised = max(o.raised, v.generation)
+	o.monitor.generation.reset(v.generation)
 	if v.isRejected() {
 		o.monitor.hold.engage()
 	} else {

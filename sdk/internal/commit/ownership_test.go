@@ -26,6 +26,8 @@ type fakeCluster struct {
 	fault   wire.StoreFault
 	backend *Ownership
 	isOld   bool // its nodes have no terms
+
+	keepsNoGeneration bool // as before feature level 8
 }
 
 func newFakeCluster(id, incarnation byte) *fakeCluster {
@@ -42,7 +44,9 @@ func (c *fakeCluster) SendNotice(n tunnel.Notice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fault = report.Fault
-	c.terms.Generation = max(c.terms.Generation, report.Generation)
+	if !c.keepsNoGeneration {
+		c.terms.Generation = max(c.terms.Generation, report.Generation)
+	}
 	c.backend.Receive(tunnel.StoreTerms{Number: report.Number, Terms: c.terms})
 }
 

@@ -34,10 +34,10 @@ type roomWriter struct {
 	triedFolder bool // createFolder has run, so the folder may not be as empty as open has found it
 }
 
-// open confirms the store's ID, returns the room's stored state, and fences its earlier backends. For a room that the store lacks, it
-// writes nothing and returns an empty state: any client can make up a room, so the store gets a folder only at the first commit.
+// open confirms the store's ID and generation, returns the room's stored state, and fences its earlier backends. For a room that the store
+// lacks, it writes nothing and returns an empty state: any client can make up a room, so it gets a folder only at the first commit.
 func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
-	bucket := &openingBucket{cleaner: &w.cleaner, confirm: func() error { return w.bucket.confirmID(ctx, w.id) }}
+	bucket := &openingBucket{cleaner: &w.cleaner, confirm: func() error { return w.bucket.confirmLoad(ctx, w.id) }}
 	exists, err := store.Exists(ctx, bucket, w.id)
 	if exists {
 		bucket.confirm = nil

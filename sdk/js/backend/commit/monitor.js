@@ -1,6 +1,7 @@
 // Derives a backend's health from its store. sdk/internal/commit/monitor.go has the same rules and times.
 
 import { randomUUID } from "node:crypto";
+import { GenerationGuard, RewoundError } from "./generation.js";
 import { FAILED, HangError, StoreHealth } from "./health.js";
 import { StoreIdentity, intactEpoch } from "./identity.js";
 import { WRITE_PROBE_ROOM, WriteProbe } from "./probe.js";
@@ -89,6 +90,7 @@ export class StoreMonitor {
     this.list = forRooms.list;
     this.delete = forRooms.delete;
     this.folders = forRooms.folders;
+    this.generation = new GenerationGuard(forRooms);
     allowPeeks(this, (...args) => this.#createAndPeek(...args));
   }
 
@@ -156,7 +158,7 @@ export class StoreMonitor {
 
   /** Reports whether this monitor has seen the bucket throw an error, which a room's content has then not caused. @param {unknown} error */
   hasThrown(error) {
-    return this.#errors.has(Object(error));
+    return error instanceof RewoundError || this.#errors.has(Object(error));
   }
 
   /**
@@ -169,6 +171,14 @@ export class StoreMonitor {
       this.#checkWithWrite();
       throw error;
     });
+  }
+
+  /** Checks the store's ID and its generation concurrently, for a room that is being loaded. @param {string} room */
+  async confirmLoad(room) {
+    const results = await Promise.allSettled([this.confirmID(room), this.generation.check()]);
+    for (const result of results) {
+      if (result.status === "rejected") throw result.reason;
+    }
   }
 
   /**

@@ -43,6 +43,8 @@ export class StoreOwnership {
   #storeID = 0;
   /** @type {Verdict} */
   #verdict = { fault: UNCHECKED };
+  /** The generation of the backend's last raise in this cluster. */
+  #raised = 0;
   /** The newest tunnel. @type {NodeLink | undefined} */
   #link;
   /** The tunnel whose node has the verdict. @type {NodeLink | undefined} */
@@ -64,6 +66,10 @@ export class StoreOwnership {
     this.#bucket = IS_DIRECTORY in bucket ? bucket : withTimeouts(bucket); // each abandoned call to a hung mount would occupy a thread
     this.#monitor = monitor;
     this.#log = log;
+    monitor.generation.onRewound = () => {
+      this.#steps = this.#steps.then(() => this.#withdrawVerdict());
+      void this.#enqueue(RAISE_INTERVAL_MS);
+    };
     this.#name = bucket.location === undefined ? "its store" : `its store ${JSON.stringify(bucket.location)}`;
     /** Resolves when a node first knows whether the backend may get rooms. @type {Promise<void>} */
     this.reported = new Promise((resolve) => this.#onReported = resolve);
@@ -81,6 +87,7 @@ export class StoreOwnership {
     if (!link.cluster) return; // the node is too old to tell
     if (this.#link?.cluster !== link.cluster) {
       this.#verdict = { fault: UNCHECKED };
+      this.#raised = 0;
       this.#monitor.hold();
     }
     this.#link?.abandon();
@@ -102,6 +109,13 @@ export class StoreOwnership {
     if (!this.#link?.hasTerms && !this.#presence) return;
     const removal = this.#steps.then(() => this.#presence ? this.#bucket.delete(ID_FOLDER, this.#presence) : undefined);
     await waitAtMost(LEAVE_MS, removal.catch(() => {})); // otherwise the next raise removes it
+  }
+
+  /** Makes the rooms' calls to an accepted store wait until it has been examined again. */
+  #withdrawVerdict() {
+    if (this.#hasLeft || !this.#verdict.generation) return;
+    this.#verdict = { fault: UNCHECKED };
+    this.#monitor.hold();
   }
 
   /** @param {number} minAge */
@@ -185,7 +199,8 @@ export class StoreOwnership {
     const mark = await readOwnedMark(this.#bucket, terms);
     this.#setHint(mark);
 
-    const next = Math.max(mark.generation, terms.generation) + 1;
+    const least = Math.max(terms.generation, this.#raised); // before feature level 8, the terms have no generation
+    const next = Math.max(mark.generation, least) + 1;
     const wasCleanedUp = !mark.generation && Boolean(this.#verdict.generation);
     if (terms.adopt) return this.#raise(next + ADOPTION_LEAD, terms, link);
     if (!admits(mark.owner, terms)) {
@@ -195,7 +210,7 @@ export class StoreOwnership {
     if (!link.hasTerms) await this.#writePresence(link, []);
     if (terms.isDevelopment) return { fault: SOUND };
     if (this.#isOther(terms)) return { fault: SOUND, problem: `${this.#name} is not the app's store` };
-    if (mark.generation < terms.generation && !wasCleanedUp) return { fault: OUTDATED, problem: `${this.#name} is an outdated copy of the app's store` };
+    if (mark.generation < least && !wasCleanedUp) return { fault: OUTDATED, problem: `${this.#name} is an outdated copy of the app's store` };
     return this.#raise(next, terms, link);
   }
 
@@ -230,6 +245,8 @@ export class StoreOwnership {
   #decide(verdict, link) {
     const former = this.#verdict;
     this.#verdict = verdict;
+    this.#raised = Math.max(this.#raised, verdict.generation ?? 0);
+    this.#monitor.generation.reset(verdict.generation ?? 0);
     const isReplaced = Boolean(verdict.problem && this.#presence); // the store was the app's, so the backend may still have rooms
     this.#monitor.isRejected = verdict.fault !== SOUND || isReplaced;
     if (this.#monitor.isRejected) this.#monitor.hold();

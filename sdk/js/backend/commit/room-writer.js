@@ -50,12 +50,12 @@ export class RoomWriter {
   }
 
   /**
-   * Confirms the store's ID, fences the room's earlier backends, and returns its state. For a room that the store lacks, it writes nothing
-   * and returns an empty state: any client can make up a room, so the store gets a folder only at the first commit.
+   * Confirms the store's ID and generation, fences the room's earlier backends, and returns its state. For a room that the store lacks,
+   * it writes nothing and returns an empty state: any client can make up a room, so it gets a folder only at the first commit.
    * @returns {Promise<State>}
    */
   async open() {
-    const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmID(this.#id));
+    const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmLoad(this.#id));
     if (!await isStored(bucket, this.#id)) return {};
 
     bucket.confirm = undefined;

@@ -50,6 +50,12 @@ export async function readMark(bucket) {
   throw new Error("the files store/cluster-* keep changing");
 }
 
+/** Returns the generation of a store's newest mark, or 0 if it has none. It takes a single call. @param {Bucket} bucket */
+export async function readGeneration(bucket) {
+  const newest = markFiles(await bucket.list(ID_FOLDER)).at(-1);
+  return newest ? Number(newest.slice(-10)) : 0;
+}
+
 /** @param {string} text @returns {Owner} */
 function parseOwner(text) {
   const [, cluster, generation, incarnation] = /^[0-9a-f]{8} ([0-9a-f]{32}) (\d{1,9}) ([0-9a-f]{32})\s*$/.exec(text) ?? [];

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { serve } from "../../backend/backend.js";
 import { StoreMonitor } from "../../backend/commit/monitor.js";
 import { StoreOwnership, warnIfAppHasStore } from "../../backend/commit/ownership.js";
+import { RoomWriter } from "../../backend/commit/room-writer.js";
 import { checkStore } from "../../backend/store/store.js";
 import { MORE_STORE_TERMS, clusterOfOffer } from "../../backend/tunnel/bodies.js";
 import { FOREIGN, NodeLink, OUTDATED, SOUND, UNCHECKED } from "../../backend/tunnel/store-terms.js";
@@ -32,6 +33,8 @@ class Cluster {
   isDevelopment = false;
   hasTerms = true;
   hasQuorum = true;
+  /** False before feature level 8. */
+  keepsGeneration = true;
   faults = new Map();
   adopting = new Set();
   lastID = 0n;
@@ -53,7 +56,7 @@ class Cluster {
 
   #respond(link, { index, code, epoch }) {
     if (!this.hasQuorum && Number(epoch) > this.generation) return;
-    this.generation = Math.max(this.generation, Number(epoch));
+    if (this.keepsGeneration) this.generation = Math.max(this.generation, Number(epoch));
     this.faults.set(link.backend, code);
     if (code === SOUND) this.adopting.delete(link.backend);
     const flags = (this.isDevelopment ? 1 : 0) | (this.adopting.has(link.backend) ? 2 : 0);
@@ -65,10 +68,13 @@ class Cluster {
 
 /** Starts a backend's StoreOwnership, and waits for its first verdict. */
 async function start(t, files, cluster) {
-  const backend = { calls: 0, lines: [] };
+  const backend = { calls: 0, lines: [], onCall() {} };
   const note = (line) => backend.lines.push(line);
   const log = { info: note, warn: note, error: note };
-  const bucket = hooked(memoryBucket(files), () => void backend.calls++);
+  const bucket = hooked(memoryBucket(files), (...call) => {
+    backend.calls++;
+    return backend.onCall(...call);
+  });
   const monitor = new StoreMonitor(bucket, log);
   const ownership = new StoreOwnership(bucket, monitor, log);
   t.after(() => void ownership.leave());
@@ -87,6 +93,12 @@ async function start(t, files, cluster) {
       monitor.create("room-1", String(Math.random()), Buffer.of(1)).then(() => isDone = true, () => {});
       await pass(10);
       return isDone;
+    },
+    /** Starts to load a room that the store lacks. The result's `outcome` is "waiting", "loaded" or the error. */
+    load(room = "5") {
+      const load = { outcome: "waiting" };
+      new RoomWriter(monitor, room, 1n).openWithRetries(t.signal).then(() => load.outcome = "loaded", (error) => load.outcome = error);
+      return load;
     },
     async stop() {
       await ownership.raiseLast();
@@ -256,6 +268,84 @@ test("a copy from before a stop is outdated until it is adopted", async (t) => {
   await pass(3000);
   assert.deepEqual([stale.fault(), await stale.commit()], [SOUND, true]);
   assert.equal((await start(t, files, cluster)).fault(), OUTDATED);
+});
+
+function replace(files, copy) {
+  files.clear();
+  for (const [name, data] of copy) files.set(name, data);
+}
+
+// Proves rule 39.7.
+test("no room loads from a store that has gone back under a running backend, until it is adopted", async (t) => {
+  for (const keepsGeneration of [true, false]) {
+    const files = newStore(), cluster = new Cluster("a", { keepsGeneration });
+    const backend = await start(t, files, cluster);
+    const copy = new Map(files);
+    await backend.commit();
+    await pass(65_000);
+    replace(files, copy);
+
+    const load = backend.load();
+    await pass(10);
+    assert.deepEqual([backend.fault(), await backend.commit()], [OUTDATED, false]);
+    await pass(10_000);
+    assert.equal(load.outcome, "waiting");
+    assert.deepEqual(files, copy);
+    assert.match(backend.lines.join(), /outdated copy.*adopt-store 1/);
+
+    cluster.adopting.add(backend.link.backend);
+    await pass(3000);
+    assert.deepEqual([backend.fault(), load.outcome], [SOUND, "loaded"]);
+  }
+});
+
+// Proves rule 39.7.
+test("a load remembers the generation that another backend has raised", async (t) => {
+  const files = newStore(), cluster = new Cluster("a");
+  const backend = await start(t, files, cluster);
+  const copy = new Map(files);
+  await start(t, files, cluster);
+  const before = backend.load();
+  await pass(10);
+  replace(files, copy);
+  const after = backend.load();
+  await pass(3000);
+  assert.deepEqual([before.outcome, after.outcome, backend.fault()], ["loaded", "waiting", OUTDATED]);
+});
+
+test("concurrent loads share a listing of the marks, and take one round trip", async (t) => {
+  const backend = await start(t, newStore(), new Cluster("a"));
+  backend.calls = 0;
+  backend.onCall = () => delay(200);
+  const loads = ["1", "2", "3"].map((room) => backend.load(room));
+  await pass(300);
+  assert.deepEqual(loads.map((load) => load.outcome), ["loaded", "loaded", "loaded"]);
+  assert.equal(backend.calls, loads.length + 1);
+});
+
+test("neither a failed listing, a hung one nor a cleanup of the marks makes a store outdated", async (t) => {
+  const files = newStore(), cluster = new Cluster("a"), backend = await start(t, files, cluster);
+  const disturbNextListing = (disturb) => backend.onCall = (method, folder) => {
+    if (method !== "list" || folder !== "store") return undefined;
+    backend.onCall = () => {};
+    return disturb();
+  };
+
+  disturbNextListing(() => Promise.reject(new Error("connection reset")));
+  const retried = backend.load();
+  await pass(500);
+  assert.equal(retried.outcome, "waiting");
+  await pass(1000);
+
+  disturbNextListing(() => delay(5000));
+  const stuck = backend.load();
+  await pass(1500);
+  for (const file of named(files, "cluster-")) files.delete(file);
+  const later = backend.load();
+  await pass(10);
+  assert.deepEqual([retried.outcome, stuck.outcome, later.outcome], ["loaded", "waiting", "loaded"]);
+  await pass(5000);
+  assert.deepEqual([stuck.outcome, backend.fault(), cluster.generation, backend.lines], ["loaded", SOUND, 1, []]);
 });
 
 // Proves rule 39.8.

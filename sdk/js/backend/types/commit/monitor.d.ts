@@ -1,3 +1,4 @@
+import { GenerationGuard } from "./generation.js";
 import type { Log } from "../backend.js";
 import type { CallKind } from "./health.js";
 import type { Bucket } from "../store/store.js";
@@ -34,6 +35,7 @@ export declare class StoreMonitor implements Bucket {
     list: (folder: string) => Promise<string[]>;
     delete: (folder: string, name: string) => Promise<void>;
     folders: (() => Promise<string[]>) | undefined;
+    generation: GenerationGuard;
     /** The last time at which a room's commit succeeded after the bucket had rejected it. The rooms set this field. */
     retryWorkedAt: number;
     /** Whether a room has written, or tried to, since StoreOwnership cleared this. */
@@ -63,6 +65,8 @@ export declare class StoreMonitor implements Bucket {
      * @param {string} [room]
      */
     confirmID(room?: string): Promise<void>;
+    /** Checks the store's ID and its generation concurrently, for a room that is being loaded. @param {string} room */
+    confirmLoad(room: string): Promise<void>;
     /**
      * Adds a room that the backend has opened after `confirmID` to the rooms by which it recognizes its store.
      * @param {string} room @param {bigint} epoch

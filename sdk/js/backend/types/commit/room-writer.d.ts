@@ -18,8 +18,8 @@ export declare class RoomWriter {
     get mayBeDeleted(): boolean;
     get opensSinceCommit(): number;
     /**
-     * Confirms the store's ID, fences the room's earlier backends, and returns its state. For a room that the store lacks, it writes nothing
-     * and returns an empty state: any client can make up a room, so the store gets a folder only at the first commit.
+     * Confirms the store's ID and generation, fences the room's earlier backends, and returns its state. For a room that the store lacks,
+     * it writes nothing and returns an empty state: any client can make up a room, so it gets a folder only at the first commit.
      * @returns {Promise<State>}
      */
     open(): Promise<State>;
