@@ -5,6 +5,7 @@ package node
 import (
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -16,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/storecopy"
 	"github.com/trunkline-edge/trunkline/internal/protocol/storemarks"
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -205,7 +207,16 @@ func TestRunningBackendNoticesThatItsStoreWentBack(t *testing.T) {
 		time.Sleep(2 * time.Minute) // the generation rises
 		harness.Check(a.t, os.RemoveAll(a.dir))
 		harness.Check(a.t, os.CopyFS(a.dir, os.DirFS(string(old))))
-		a.expectPost("lobby", "503 ")
+
+		waiting, cancel := context.WithTimeout(a.t.Context(), 3*time.Second)
+		defer cancel()
+		req, err := http.NewRequestWithContext(waiting, http.MethodPost, "/", nil)
+		harness.Check(a.t, err)
+		config := sdk.FetchConfig{URL: "http://" + a.node.Client, Secret: sdk.Secret(a.app.Secret), HTTPClient: a.node.HTTPClient()}
+		if response, err := sdk.FetchRoom(config, "new", req); err == nil {
+			_ = response.Body.Close()
+			a.t.Fatalf("the first room got the response %s, but should wait for its store", response.Status)
+		}
 		a.expectRejected("first", admin.StoreOutdated)
 		a.adopt("first")
 		a.expectPost("lobby", "200 2")
