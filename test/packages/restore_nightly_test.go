@@ -22,8 +22,10 @@ const (
 	// retryBackup does what the hourly timer does, and waits for the success.
 	retryBackup = `systemctl start game-backup-retry
 		timeout 120 sh -c 'while [ -e /var/lib/game-backup.unfinished ] || [ "$(systemctl is-active game-backup)" != inactive ]; do sleep 0.2; done'` // polls
-	// The hourly timer would interfere with a test's failed backups.
-	pauseRetries = "systemctl stop game-backup-retry.timer; "
+	// The hourly timer would interfere with a test's failed backups. It gets another schedule, because a deploy restarts a stopped timer.
+	pauseRetries = `printf '[Timer]\nOnCalendar=\nOnCalendar=2199-01-01\n' |
+		install -D -m 644 /dev/stdin /etc/systemd/system/game-backup-retry.timer.d/pause.conf
+		systemctl daemon-reload; systemctl restart game-backup-retry.timer; `
 )
 
 // The commands come from the manual. Nobody joins a room between the restore and the check of the store.
