@@ -24,8 +24,6 @@ export declare class DraftNode implements ProxyHandler<any> {
     depth: number;
     /** Where the Sealer has met the node. @type {Place | undefined} */
     place: Place | undefined;
-    /** Where the Sealer has met it again. @type {Place | undefined} */
-    secondPlace: Place | undefined;
     /** The nodes of the parts that were read while `content` is `base`, so that reading copies nothing. @type {Map<string | number, DraftNode> | undefined} */
     children: Map<string | number, DraftNode> | undefined;
     /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */
@@ -36,6 +34,8 @@ export declare class DraftNode implements ProxyHandler<any> {
     get isWritten(): boolean;
     /** Returns the content, which is no longer `base`. */
     ownContent(): any;
+    /** Like `ownContent`, for a write. */
+    writableContent(): any;
     /** Returns what the function gets for a value of the content, and keeps a new node in its slot. @param {unknown} slot @param {string | number} key */
     read(slot: unknown, key: string | number): any;
     /** Like `read`, for a value that has left the content. @param {unknown} slot @param {string | number} key @returns {any} */

@@ -6,6 +6,10 @@ export type Guards = {
      */
     constants: ConstantGuard;
     builtins: BuiltinWatch;
+    /**
+     * learns of a write through a part of the state that has outlived the function. It may throw
+     */
+    onLateWrite: (path: string) => void;
 };
 export type Transaction = {
     state: object;
@@ -30,6 +34,7 @@ export type Engine = {
  * @typedef {object} Guards
  * @property {ConstantGuard} constants must learn of every object that the function adds
  * @property {BuiltinWatch} builtins
+ * @property {(path: string) => void} onLateWrite learns of a write through a part of the state that has outlived the function. It may throw
  */
 /**
  * One function's writable state.

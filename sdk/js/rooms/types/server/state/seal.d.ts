@@ -4,6 +4,7 @@ export type Place = {
     key: string | number;
     depth: number;
     result?: object;
+    again?: Place;
 };
 /** @param {Place} place @returns {string} */
 export declare const pathOf: ({ parent, key }: Place) => string;

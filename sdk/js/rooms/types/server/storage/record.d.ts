@@ -80,7 +80,7 @@ export declare class RoomRecord {
     /** @type {Phase} */
     phase: Phase;
     /** The paths of the initial fields that the state lacks, perhaps because they were added before its shape was recorded. */
-    doubtfulFields: string[];
+    doubtfulFields: string[] | never[];
     state: object;
     /** @type {readonly string[]} */
     online: readonly string[];

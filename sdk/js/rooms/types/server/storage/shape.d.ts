@@ -29,11 +29,13 @@ export declare class ShapeChange {
      * Discards the differences that another initial state of the same class lacks, because those are random. It reports whether all
      * initial states had the same shape.
      * @param {unknown} state @param {() => unknown} construct returns a new initial state
-     * @param {boolean} isMigrated a migrated state loads despite a conflict
+     * @param {boolean} isConverted a converted state loads despite a conflict
      */
-    confirm(state: unknown, construct: () => unknown, isMigrated: boolean): boolean;
+    confirm(state: unknown, construct: () => unknown, isConverted: boolean): boolean;
     /** Why the state cannot be read without a migration, or undefined if it can. */
     get conflict(): string | undefined;
+    /** Reports whether a migration has left no old type, and has dealt with a lost or gained field. @param {ShapeChange} unmigrated */
+    isConvertedFrom(unmigrated: ShapeChange): boolean;
     /** Gives the new fields their initial values, in place. */
     fill(): void;
 }
