@@ -26,7 +26,7 @@ var jsMutants = []mutant{
 	{"JS: a delta needs its own base", "sdk/js/backend/store/store.js", "!base?.subarray(-CHECKSUM_SIZE).equals(delta.checksum)", "!base", "backend/delta", "another state"},
 	{"JS: a later record explains a missing base", "sdk/js/backend/store/lost.js", "await bucket.list(folder)) === newest", "await bucket.list(folder)) >= newest", "backend/store", "compact often"},
 	{"JS: a foreign store is rejected", jsOwnership, "!admits(mark.owner, terms)", "false", "backend/ownership", "another cluster changes nothing"},
-	{"JS: an outdated store is rejected", jsOwnership, "mark.generation < terms.generation &&", "false &&", "backend/ownership", "before a stop"},
+	{"JS: an outdated store is rejected", jsOwnership, "mark.generation < least &&", "false &&", "backend/ownership", "before a stop"},
 	{"JS: rooms wait for the verdict", jsOwnership, "if (this.#monitor.isRejected)", "if (false)", "backend/ownership", "before a stop"},
 	{"JS: a commit raises the generation", jsOwnership, " && this.#monitor.hasCommitted)", " && false)", "backend/ownership", "before a stop"},
 	{"JS: only a later incarnation takes a store", "sdk/js/backend/store/marks.js", " && owner.clusterGeneration <= terms.clusterGeneration", "", "backend/ownership", "restored cluster"},
