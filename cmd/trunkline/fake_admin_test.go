@@ -97,6 +97,7 @@ func startFakeAdmin(t *testing.T) string {
 
 		"GET /v1/status":           fakeStatus(),
 		"GET /v1/status?node=n2":   other,
+		"GET /v1/backends?node=n2": admin.BackendList{Backends: []admin.Backend{fakeBackend}},
 		"GET /v1/cluster":          fakeCluster(),
 		"GET /v1/members":          admin.MemberList{Members: fakeMembers},
 		"GET /v1/raft/peers":       fakePeers,
