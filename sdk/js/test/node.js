@@ -20,8 +20,8 @@ export const BINARY = fileURLToPath(new URL("../../../bin/trunkline", import.met
 export const LONG_GRACE = "--grace=25s";
 
 /** Returns the first truthy result of the condition, which may be asynchronous. */
-export async function until(condition) {
-  for (const deadline = Date.now() + 60_000; ; await sleep(2)) {
+export async function until(condition, limit = 60_000) {
+  for (const deadline = Date.now() + limit; ; await sleep(2)) {
     const result = await condition();
     if (result) return result;
     if (Date.now() > deadline) throw new Error(`timed out waiting for ${condition}`);

@@ -40,7 +40,7 @@ test("a room that load rejects leaves nothing in the store", async (t) => {
   app.serve({ ...appending, load: () => Promise.reject(new CloseError(4000)) }, { store: directoryBucket(dir) });
   async function closeCode(room) {
     const client = app.connect(room);
-    await until(() => client.why);
+    await until(() => client.why, 120_000); // a load waits 60 s for its store
     return client.why.code;
   }
   assert.equal(await closeCode("5"), 4000);
