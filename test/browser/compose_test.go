@@ -23,6 +23,8 @@ func checkCompose(t *testing.T, dir string) {
 	c := newComposition(t, dir)
 	c.publishPage()
 	node, backend := c.start("node"), c.start("backend")
+	// Until a backend has listed the logins, a page warns that it cannot log in.
+	harness.WaitFor(t, "the backend to attach", func() bool { return strings.Contains(backend.Log(), "attached to") })
 
 	url, browser := "http://"+c.ip+":8080/", harness.StartBrowser(t)
 	ann, bob := openBuiltStarter(t, browser, url), openBuiltStarter(t, browser, url)
