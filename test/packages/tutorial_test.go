@@ -171,7 +171,10 @@ func (s *site) build() (release string) {
 func (s *site) startBackend(release string) *harness.Process {
 	server := s.game
 	server.env = append(strings.Fields(s.backendVariables), server.env...)
-	return server.start("backend", "node "+filepath.Join(release, "main.mjs"))
+	backend := server.start("backend", "node "+filepath.Join(release, "main.mjs"))
+	// Until a backend has listed the logins, a page warns that it cannot log in.
+	harness.WaitFor(server.t, "the backend to attach", func() bool { return strings.Contains(backend.Log(), "attached to") })
+	return backend
 }
 
 func (s *site) checkInspectionIsOff(match string) {
