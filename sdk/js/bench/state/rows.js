@@ -132,6 +132,7 @@ export const ROWS = [
   { name: "filter", title: "`filter` on 10,000 items", unit: "ms", prepare: callAndCommit(workloads.filter) },
   { name: "map", title: "`map` on 10,000 items", unit: "ms", prepare: callAndCommit(workloads.map) },
   { name: "scan", title: "a scan of 10,000 items", unit: "ms", prepare: callAndCommit(workloads.scan) },
+  { name: "alias", title: "one of 10,000 items in a second place", unit: "ms", prepare: callAndCommit(workloads.alias) },
   { name: "tick", title: "a tick that moves 500 entities and adds 20", unit: "ms", isRealtime: true, prepare: tick },
   { name: "lobby", title: `a change in the starter's lobby with ${PLAYERS} players`, unit: "ms", prepare: lobby },
   { name: "load", title: "load a 10 MB room and commit one call", unit: "ms", prepare: load },

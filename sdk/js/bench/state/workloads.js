@@ -96,6 +96,16 @@ export const scan = workload({
   },
 });
 
+export const alias = workload({
+  state: () => ({ count: 0, items: listOf(ITEMS, item), last: item(0) }),
+  view: counter,
+  change(state, i) {
+    state.last = item(ITEMS + i);
+    state.items[ITEMS - 1] = state.last;
+    state.count++;
+  },
+});
+
 export const large = workload({
   state: items(100_000),
   view: counter,

@@ -2,6 +2,7 @@
 // one of the places, so a later function that changes the object fails.
 
 import { isContainer, step } from "../../shared/json.js";
+import { Routes } from "./routes.js";
 import { forEachObject } from "./shallow.js";
 
 /** The keys that lead from a state to one of its parts. @typedef {(string | number)[]} Keys */
@@ -37,13 +38,15 @@ export const formatPath = (keys) => `state${keys.map(step).join("")}`;
 
 /**
  * Returns the places of the wanted objects. It looks inside each of them only once, and inside other objects each time.
- * @param {object} state @param {{ has: (object: object) => boolean }} wanted
+ * @param {object} state @param {{ has: (object: object) => boolean }} wanted @param {Routes} [routes] without them, it looks everywhere
  */
-export function placesOf(state, wanted) {
+export function placesOf(state, wanted, routes) {
   /** @type {Map<object, Keys[]>} */
   const places = new Map();
   /** @type {Keys} */
   const keys = [];
+  /** @param {object} container */
+  const enter = (container) => routes ? routes.follow(container, visit) : forEachObject(container, visit);
   /** @param {object} part @param {string | number} key */
   function visit(part, key) {
     keys.push(key);
@@ -52,11 +55,11 @@ export function placesOf(state, wanted) {
       known.push([...keys]);
     } else {
       if (isWanted) places.set(part, [[...keys]]);
-      forEachObject(part, visit);
+      enter(part);
     }
     keys.pop();
   }
-  forEachObject(state, visit);
+  enter(state);
   return places;
 }
 
@@ -66,14 +69,16 @@ export function saveAliases(state) {
   if (!candidates) return undefined;
   const groups = [];
   let remaining;
-  for (const [object, places] of placesOf(state, candidates)) {
+  for (const [object, places] of placesOf(state, candidates, Routes.to(candidates))) {
     if (places.length < 2) continue;
     groups.push(places);
     remaining = withParts(remaining, object);
   }
   aliased.delete(state);
-  setAliased(state, remaining);
-  return groups.length ? groups : undefined;
+  if (!remaining) return undefined;
+  aliased.set(state, remaining);
+  new Routes(remaining).addPaths(state, groups);
+  return groups;
 }
 
 /** Unlike `aliasedIn`, it is exact. @param {object} state @param {object} object */

@@ -23,12 +23,14 @@ function select(node, native, [callback, self]) {
 /** @type {Method} */
 const insert = (node, native, items) => {
   const content = node.writableContent(), start = native === Array.prototype.push ? content.length : 0;
+  node.hasShifted ||= native === Array.prototype.unshift;
   return native.apply(content, items.map((item, i) => node.accept(item, start + i)));
 };
 
 /** @type {Method} */
 function remove(node, native) {
   const content = node.writableContent();
+  node.hasShifted ||= native === Array.prototype.shift;
   return node.release(native.call(content), native === Array.prototype.pop ? content.length : 0);
 }
 
@@ -36,6 +38,7 @@ function remove(node, native) {
 function splice(node, native, args) {
   const content = node.writableContent(), index = Math.trunc(args[0]) || 0;
   const start = index < 0 ? Math.max(content.length + index, 0) : Math.min(index, content.length);
+  node.hasShifted = true;
   /** @type {unknown[]} */
   const removed = native.apply(content, args.map((arg, i) => i < 2 ? arg : node.accept(arg, start + i - 2)));
   return removed.map((slot, i) => node.release(slot, start + i));

@@ -46,6 +46,8 @@ export class DraftNode {
   children;
   /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */
   isLocked = false;
+  /** Whether items may have moved to other indexes without getting nodes. */
+  hasShifted = false;
   /** The last key at which a read found nothing. @type {string | undefined} */
   #missing;
   #parent;

@@ -3,6 +3,7 @@ import { aliasError, aliasedIn, formatPath, isAliased, placesOf, setAliased } fr
 import { deepCopy } from "./copy.js";
 import { DraftNode, nodeOf } from "./draft-node.js";
 import { PrototypeHider } from "./prototype-pollution.js";
+import { Routes } from "./routes.js";
 import { Sealer, pathOf } from "./seal.js";
 import { commonPrefix, forEachObject } from "./shallow.js";
 /** @import { Path } from "./constants.js" */
@@ -127,7 +128,7 @@ export class Draft {
       written.set(base, node);
     }
     if (!written.size) return;
-    const places = placesOf(state, written);
+    const places = placesOf(state, written, Routes.to(this.aliased));
     for (const [base, node] of written) {
       const unchanged = places.get(base)?.[0];
       if (unchanged) throw aliasError(node.path(), formatPath(unchanged));

@@ -5,6 +5,7 @@ import { setAliased, withParts } from "./aliases.js";
 import { deepCopy } from "./copy.js";
 import { Added, DraftNode, nodeOf } from "./draft-node.js";
 import { findName, namedKeyError } from "./named-keys.js";
+import { Routes } from "./routes.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 /** @import { Origin } from "./constants.js" */
 /** @import { Draft } from "./draft.js" */
@@ -46,17 +47,25 @@ export class Sealer {
   #draft;
   /** @type {Origin[]} */
   #placed = [];
+  #routes;
+  /** @type {DraftNode[]} */
+  #nodesOnRoutes = [];
+  /** @type {Place[]} */
+  #aliasedPlaces = [];
 
   /** @param {Draft} draft */
   constructor(draft) {
     this.#draft = draft;
+    this.#routes = Routes.to(draft.aliased);
   }
 
   /** Returns the new state, which is the old one if nothing has changed. @param {unknown} slot @returns {object} */
   seal(slot) {
     checkRoot(slot);
     try {
-      return this.#sealSlot(slot, { key: "state", depth: 0 });
+      const state = this.#sealSlot(slot, { key: "state", depth: 0 });
+      this.#routes?.addDraft(this.#nodesOnRoutes, this.#aliasedPlaces);
+      return state;
     } finally {
       for (const origin of this.#placed) origin.place = undefined;
     }
@@ -73,6 +82,7 @@ export class Sealer {
     const { base, content } = node;
     if (node.place) return this.#sealAgain(node.place, place);
     node.place = place;
+    if (this.#routes?.has(base)) this.#nodesOnRoutes.push(node);
     const copy = content === base ? this.#withChildren(node, place) : this.#copy(content, place, node);
     const result = copy === base || content !== base && isShallowEqual(copy, base) ? base : Object.freeze(copy);
     if (place.depth > node.depth) checkDepth(result, place);
@@ -114,7 +124,12 @@ export class Sealer {
     if (!first.result) throw tooDeep(place);
     first.again = place;
     if (place.depth > first.depth) checkDepth(first.result, place);
-    this.#draft.aliased = withParts(this.#draft.aliased, first.result);
+    if (!this.#draft.aliased) {
+      this.#draft.aliased = new Set();
+      this.#routes = new Routes(this.#draft.aliased);
+    }
+    withParts(this.#draft.aliased, first.result);
+    this.#aliasedPlaces.push(first, place);
     return first.result;
   }
 

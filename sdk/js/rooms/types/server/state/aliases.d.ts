@@ -1,3 +1,4 @@
+import { Routes } from "./routes.js";
 export type Keys = (string | number)[];
 export type SavedAliases = Keys[][];
 /** @param {object} state */
@@ -12,11 +13,11 @@ export declare function aliasError(one: string, other: string): TypeError;
 export declare const formatPath: (keys: Keys) => string;
 /**
  * Returns the places of the wanted objects. It looks inside each of them only once, and inside other objects each time.
- * @param {object} state @param {{ has: (object: object) => boolean }} wanted
+ * @param {object} state @param {{ has: (object: object) => boolean }} wanted @param {Routes} [routes] without them, it looks everywhere
  */
 export declare function placesOf(state: object, wanted: {
     has: (object: object) => boolean;
-}): Map<object, Keys[]>;
+}, routes?: Routes): Map<object, Keys[]>;
 /** Returns what the record saves, and forgets the objects that are back in one place. @param {object} state @returns {SavedAliases | undefined} */
 export declare function saveAliases(state: object): SavedAliases | undefined;
 /** Unlike `aliasedIn`, it is exact. @param {object} state @param {object} object */

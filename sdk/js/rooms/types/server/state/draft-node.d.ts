@@ -28,6 +28,8 @@ export declare class DraftNode implements ProxyHandler<any> {
     children: Map<string | number, DraftNode> | undefined;
     /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */
     isLocked: boolean;
+    /** Whether items may have moved to other indexes without getting nodes. */
+    hasShifted: boolean;
     /** @param {Draft} draft @param {any} base @param {DraftNode} [parent] @param {string | number} [key] */
     constructor(draft: Draft, base: any, parent?: DraftNode, key?: string | number);
     /** Whether the function has changed this level, as opposed to a part of it. */
