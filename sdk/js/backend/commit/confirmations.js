@@ -1,3 +1,4 @@
+import { Queue } from "../collections/queue.js";
 import { DeadlockCheck } from "../room/deadlock.js";
 /** @import { RoomState } from "../room/room.js" */
 
@@ -6,8 +7,11 @@ const DEADLOCK = "committed: the commit starts only after this handler has retur
 /** The pending calls of `room.committed`. Each hurries a commit, and resolves with whether the store has the room's changes. */
 export class Confirmations {
   #room;
-  /** The calls' resolvers, or undefined after the room's last commit. @type {Set<(isStored: boolean) => void> | undefined} */
-  #open = new Set();
+  /**
+   * The calls' resolvers, or undefined after the room's last commit. A long-lived Set would keep deleted ones until a full collection.
+   * @type {Queue<(isStored: boolean) => void> | undefined}
+   */
+  #open = new Queue();
   #deadlocks;
 
   /** @param {RoomState} room */
@@ -23,10 +27,11 @@ export class Confirmations {
     if (!commits || !this.#open) return Promise.resolve(false); // a rollout's copy of a room never commits
 
     return this.#deadlocks.wait((resolve) => {
-      this.#open?.add(resolve);
+      this.#open?.push(resolve);
       commits.hurry();
       commits.after((saved) => {
-        this.#open?.delete(resolve);
+        if (this.#open?.peek() === resolve) this.#open.shift();
+        else this.#open?.remove(resolve);
         resolve(saved && Boolean(stored.committed.content || room.deletion || stored.isDeferred)); // the commit of a new room may have written nothing
       });
     });
@@ -34,7 +39,7 @@ export class Confirmations {
 
   /** Resolves the pending calls of `room.committed`, and all later ones, with false. Call it after the room's last commit. */
   end() {
-    this.#open?.forEach((resolve) => resolve(false));
+    this.#open?.toArray().forEach((resolve) => resolve(false));
     this.#open = undefined;
   }
 }

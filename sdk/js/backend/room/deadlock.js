@@ -12,11 +12,14 @@ const CHECK_MS = 100;
 const STACK_FRAMES = 100;
 const TASK_LOOP = /^ +at async .*#runTasks /m;
 
+/** @typedef {{ origin: unknown, hasEnded: boolean, settle: (result: boolean | Promise<boolean>) => void }} Wait */
+
 export class DeadlockCheck {
   #room;
   #message;
-  /** Wakes the waits that a running handler has started. @type {(() => void)[]} */
-  #wakes = [];
+  /** The waits of the last handler that has started any. @type {Wait[]} */
+  #waits = [];
+  #isCheckDue = false;
 
   /** @param {RoomState} room @param {string} message of the error */
   constructor(room, message) {
@@ -26,34 +29,53 @@ export class DeadlockCheck {
 
   /**
    * Works like `new Promise(start)`, but rejects if the room's running handler awaits the result.
-   * @param {(resolve: (result: boolean) => void) => void} start
+   * @param {(resolve: (result: boolean) => void) => void} start @returns {Promise<boolean>}
    */
-  async wait(start) {
-    const origin = currentContext()?.origin, { failures } = this.#room;
-    const isInHandler = () => Boolean(origin) && origin === failures.running;
-    /** @type {boolean | undefined} */
-    let result;
-    let wake = () => {};
-    start((given) => {
-      result ??= given;
-      wake();
-    });
-
-    while (result === undefined) {
-      await new Promise((resolve) => {
-        wake = () => resolve(null);
-        if (isInHandler()) this.#wakeLater(wake);
+  wait(start) {
+    return new Promise((resolve) => {
+      /** @type {Wait} */
+      const wait = { origin: currentContext()?.origin, hasEnded: false, settle: resolve };
+      this.#watch(wait);
+      start((result) => {
+        wait.hasEnded = true;
+        wait.settle(result);
       });
-      if (result === undefined && isInHandler() && isAwaitedByTaskLoop()) throw new Error(this.#message);
-    }
-    return result;
+    });
   }
 
-  /** @param {() => void} wake */
-  #wakeLater(wake) {
-    this.#wakes.push(wake);
-    if (this.#wakes.length > 1) return;
-    setTimeout(() => this.#wakes.splice(0).forEach((each) => each()), CHECK_MS).unref();
+  /** @param {Wait} wait */
+  #isInHandler({ origin }) {
+    return Boolean(origin) && origin === this.#room.failures.running;
+  }
+
+  /** @param {Wait} wait */
+  #watch(wait) {
+    if (!this.#isInHandler(wait)) return;
+    if (this.#waits[0]?.origin === wait.origin) this.#waits.push(wait);
+    else this.#waits = [wait];
+    if (this.#isCheckDue) return;
+    this.#isCheckDue = true;
+    setTimeout(() => this.#checkAll(), CHECK_MS).unref();
+  }
+
+  #checkAll() {
+    const waits = this.#waits.filter((wait) => !wait.hasEnded && this.#isInHandler(wait));
+    this.#isCheckDue = false;
+    this.#waits = [];
+    for (const wait of waits) {
+      const { settle } = wait;
+      settle(this.#check(wait));
+    }
+  }
+
+  /** Takes over a wait, so that its own stack trace lists whoever awaits that. @param {Wait} wait @returns {Promise<boolean>} */
+  async #check(wait) {
+    const rest = new Promise((resolve) => wait.settle = resolve);
+    this.#watch(wait);
+    await Promise.resolve().then(); // the wait's promise follows this one after a microtask
+    if (!isAwaitedByTaskLoop()) return rest;
+    wait.hasEnded = true;
+    throw new Error(this.#message);
   }
 }
 

@@ -38,7 +38,12 @@ export function withTimeout(pending, option, name) {
       clearInterval(timer);
       reject(new FunctionTimeout(`${name} exceeded the functionTimeout of ${ms} ms`));
     }, Math.ceil(ms / beatsLeft)).unref();
-    pending.then(resolve, reject).then(() => clearInterval(timer));
+    /** @param {(value: unknown) => void} settle */
+    const stopAnd = (settle) => (/** @type {unknown} */ value) => {
+      clearInterval(timer);
+      settle(value);
+    };
+    pending.then(stopAnd(resolve), stopAnd(reject));
   });
 }
 
