@@ -32,6 +32,7 @@ func TestRolloutsAndScansOfEveryReleaseRemain(t *testing.T) {
 				}
 
 				testenv.Go(t, formats.Backend{Name: "next", Tunnel: n.ports.Tunnel[0], Secret: secret, Store: f.Path("stores", app)}.Run)
+				n.adoptClaimedStore(t, release, app)
 				backends := func(ctx context.Context) ([]admin.Backend, error) { return n.api.Backends(ctx, id) }
 				next := pollAdmin(t, "the scanned store of "+app, backends, func(list []admin.Backend) bool {
 					return len(list) == 1 && list[0].StoreScan != nil && list[0].StoreScan.State == admin.StoreScanDone

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -77,6 +78,7 @@ func TestStoredRoomsOfEveryReleaseContinue(t *testing.T) {
 				n := startReleased(t, f, f.Path("data"))
 				for _, app := range storedApps {
 					start(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: formats.Secret(app), Store: f.Path("stores", app)})
+					n.adoptClaimedStore(t, release, app)
 				}
 				for _, app := range storedApps {
 					n.checkStoredApp(t, release, app, f.Path("stores", app))
@@ -84,6 +86,21 @@ func TestStoredRoomsOfEveryReleaseContinue(t *testing.T) {
 			})
 		}
 	}
+}
+
+// adoptClaimedStore follows an upgrade step. In the store "go" of 0.8.0, a killed backend has left a claim from before the recovery,
+// which looks like another cluster's running backend.
+func (n releasedNode) adoptClaimedStore(t *testing.T, release formats.Release, app string) {
+	t.Helper()
+	if release.Minor != 8 || app != "go" {
+		return
+	}
+	id := wire.AppIDOf(formats.Secret(app)).String()
+	backends := func(ctx context.Context) ([]admin.Backend, error) { return n.api.Backends(ctx, id) }
+	isForeign := func(b admin.Backend) bool { return b.Connected && b.StoreProblem == admin.StoreForeign }
+	list := pollAdmin(t, "the claimed store to be rejected", backends, func(list []admin.Backend) bool { return slices.ContainsFunc(list, isForeign) })
+	_, err := n.api.AdoptStore(t.Context(), id, admin.AdoptStoreRequest{Backend: fmt.Sprint(list[slices.IndexFunc(list, isForeign)].ID)})
+	testenv.Check(t, err)
 }
 
 func startGoBackend(t *testing.T, b formats.Backend) { testenv.Go(t, b.Run) }

@@ -10,8 +10,10 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,11 +82,23 @@ func Unpack(t testing.TB, commit string) *Files {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(f.Path("facts.json"))
-	err = errors.Join(err, json.Unmarshal(text, f))
+	err = errors.Join(err, json.Unmarshal(text, f), f.moveClaims())
 	if err != nil {
 		t.Fatal(err)
 	}
 	return f
+}
+
+// moveClaims gives the stores' claims another machine. The one that wrote them can tell that their backends have exited, so tests would
+// otherwise behave differently there.
+func (f *Files) moveClaims() error {
+	return filepath.WalkDir(f.dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !strings.HasPrefix(entry.Name(), "claim-") {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		return errors.Join(err, os.WriteFile(path, bytes.Replace(text, []byte(`"machine":"`), []byte(`"machine":"other-`), 1), 0o600))
+	})
 }
 
 func (f *Files) extract(name string) error {
