@@ -12,7 +12,10 @@ export async function pass(ms) {
   await until(() => hasPassed);
 }
 
-/** `delay` is one way. `loss` and `jitter` affect only unreliable messages, which jitter can reorder. A test may change all three. */
+/**
+ * `delay` is one way. `loss` and `jitter` affect only unreliable messages, which jitter can reorder. A test may change all three.
+ * With `isOrdered`, the network acts like TCP: it resends a lost message, and later ones wait for it.
+ */
 export class World {
   errors = [];
   warnings = [];
@@ -22,9 +25,12 @@ export class World {
   #queue = Promise.resolve();
   #Class;
   #timer;
+  #stalledUntil = { up: 0, down: 0, page: 0, backend: 0 };
+  /** When the last message in each direction arrives. */
+  #lastArrival = { up: 0, down: 0 };
 
-  constructor(t, Class, { delay = 20, loss = 0, jitter = 0, seed = 0 } = {}) {
-    Object.assign(this, { delay, loss, jitter, random: seeded(seed) });
+  constructor(t, Class, { delay = 20, loss = 0, jitter = 0, isOrdered = false, seed = 0 } = {}) {
+    Object.assign(this, { delay, loss, jitter, isOrdered, random: seeded(seed) });
     this.#Class = Class;
     this.#load();
     t.after(() => clearInterval(this.#timer));
@@ -36,6 +42,17 @@ export class World {
 
   save() {
     return Buffer.from(this.handlers.save(this.room));
+  }
+
+  /** Stalls the network in the direction "up" or "down", or blocks every "page" or the "backend". */
+  async stall(part, ms) {
+    this.#stalledUntil[part] = performance.now() + ms;
+    if (part === "backend") void this.#run(() => new Promise((resolve) => setTimeout(resolve, ms)));
+    await pass(ms);
+  }
+
+  isStalled(part) {
+    return performance.now() < this.#stalledUntil[part];
   }
 
   /** Stops the backend, and loads the room on another after a pause. */
@@ -64,7 +81,8 @@ export class World {
     this.room = {
       name: "test", saved, alarm: null, sessions: this.sessions, signal: new AbortController().signal, checkPosts() {}, storeWhen() {}, skipCommitWhen() {},
       track: (_, action) => action(), do: (action) => this.#run(action), committed: () => this.#commit(),
-      every: (ms, action) => this.#timer = setInterval(() => this.#run(() => action(ms)), ms),
+      runFor: (_, action) => action(), wakeAfterCrash() {}, keepLoadedUntil() {},
+      every: (ms, action) => this.#timer = setInterval(() => this.isStalled("backend") || this.#run(() => action(ms)), ms),
     };
     this.handlers.load(this.room);
   }
@@ -79,10 +97,16 @@ export class World {
     return this.#queue = this.#queue.then(() => this.room && action()).catch(onError);
   }
 
-  #transmit(data, how, deliver) {
-    const bytes = Buffer.from(data);
-    if (!how?.unreliable) setTimeout(() => deliver(bytes), this.delay);
-    else if (this.random() >= this.loss) setTimeout(() => deliver(bytes), this.delay + this.jitter * this.random());
+  #transmit(direction, data, how, deliver) {
+    const bytes = Buffer.from(data), now = performance.now();
+    const isLost = how?.unreliable && (this.random() < this.loss || this.isStalled(direction));
+    if (isLost && !this.isOrdered) return;
+
+    let arrival = Math.max(now, this.#stalledUntil[direction]) + this.delay;
+    if (how?.unreliable) arrival += isLost ? 2 * this.delay : this.jitter * this.random();
+    if (this.isOrdered) arrival = this.#lastArrival[direction] = Math.max(arrival, this.#lastArrival[direction]);
+    if (direction === "down") arrival = Math.max(arrival, this.#stalledUntil.page);
+    setTimeout(() => deliver(bytes), arrival - now);
   }
 
   #open(user, listener, transport) {
@@ -94,14 +118,14 @@ export class World {
     };
     const refuse = (error) => error.code ? void (listener.end(error.code, error.message), end()) : this.errors.push(error);
 
-    session.close = (code, reason) => this.#transmit("", undefined, () => refuse({ code, message: reason }));
+    session.close = (code, reason) => this.#transmit("down", "", undefined, () => refuse({ code, message: reason }));
     session.send = (data, how) => {
       session.sent.push({ size: Buffer.byteLength(data), isReliable: !how?.unreliable });
-      this.#transmit(data, how, (bytes) => session.isDeaf || setTimeout(() => listener.receive(bytes), session.lag ?? 0));
+      this.#transmit("down", data, how, (bytes) => session.isDeaf || setTimeout(() => listener.receive(bytes), session.lag ?? 0));
     };
     session.client = {
       transport, status: "connecting", buffered: 0, close: end,
-      send: (data, how) => transport && this.#transmit(data, how, (bytes) => {
+      send: (data, how) => transport && this.#transmit("up", data, how, (bytes) => {
         session.received.push(bytes);
         void this.#run(() => this.sessions.includes(session) && this.handlers.message(this.room, session, bytes), refuse);
       }),
