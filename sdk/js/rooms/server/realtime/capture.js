@@ -1,8 +1,11 @@
 import { MAX_DEPTH, checkJSON, isPrimitive, isRecord } from "../../shared/json.js";
 import { isSealed } from "../state/mirror.js";
 
+/** The objects outside a Mirror that have proved to be deeply frozen JSON, such as a level's map. @type {WeakSet<object>} */
+const immutable = new WeakSet();
+
 /**
- * Returns a view that can never change, because later deltas refer to it. It copies all but the parts of the state, drops undefined
+ * Returns a view that can never change, because later deltas refer to it. It copies all but the deeply frozen parts, drops undefined
  * properties, and throws if JSON cannot hold the view.
  * @param {unknown} view @param {unknown} before the user's previous result
  */
@@ -11,8 +14,18 @@ export function captureView(view, before) {
   function capture(value, old, depth) {
     if (typeof value !== "object" || !value) return isPrimitive(value) ? value : fail();
     if (isSealed(value)) return value;
-    if (depth > MAX_DEPTH) fail();
+    if (!Object.isFrozen(value)) return copy(value, old, depth);
+    if (immutable.has(value)) return value;
 
+    const copied = copy(value, undefined, depth);
+    if (!hasOnlyPartsOf(value, copied)) return copied;
+    immutable.add(value);
+    return value;
+  }
+
+  /** @param {any} value @param {any} old @param {number} depth @returns {object} */
+  function copy(value, old, depth) {
+    if (depth > MAX_DEPTH) fail();
     if (Array.isArray(value)) {
       const items = [...value], olds = Array.isArray(old) ? old : [];
       for (let i = 0; i < items.length; i++) if (items[i] !== olds[i] || items[i] === undefined) items[i] = capture(items[i], olds[i], depth + 1);
@@ -36,4 +49,9 @@ export function captureView(view, before) {
   }
 
   return view === undefined ? view : capture(view, before, 0);
+}
+
+/** Reports whether an object has no getter, and no part that its copy has replaced or dropped. @param {object} object @param {any} copied */
+function hasOnlyPartsOf(object, copied) {
+  return Object.keys(object).every((key) => copied[key] !== undefined && Object.getOwnPropertyDescriptor(object, key)?.value === copied[key]);
 }
