@@ -96,7 +96,15 @@ function handlersOfKind(kind, settings) {
     create() {
       throw new CloseError(REFUSED, `a typed room has a name; join "${kind.name}:ID"`);
     },
-    load: (room) => whileLoading(isCopy(room), () => load(kind, room, settings)),
+    load(room) {
+      try {
+        whileLoading(isCopy(room), () => load(kind, room, settings));
+      } catch (error) {
+        void room.data?.host.unload(); // `release` follows only a successful load
+        throw error;
+      }
+    },
+    release: ({ data }) => void data.host.unload(),
     dryRun: ({ data }) => new DryRun(data.host).run(settings.dryRun.includes("join")),
     save: ({ data }) => save(data.host),
     join: ({ data }, session) => data.host.presence.join(session),
@@ -150,7 +158,6 @@ function load(kind, room, settings) {
 
   recordConstantsOnce(settings.log);
   const host = new Host(kind, room, id, settings), { record, instance, simulation } = host;
-  room.data = { host };
   const [missing] = record.doubtfulFields;
   if (missing && !record.isMigrated) {
     settings.reporter.warn(kind.name, "shape", `room ${JSON.stringify(room.name)} lacks ${missing}, and was saved without a record of its ` +

@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../../shared/errors.js";
 import { copyJSON } from "../../shared/json.js";
@@ -5,6 +6,7 @@ import { Alarm } from "./alarm.js";
 import { askRoom } from "./ask.js";
 import { BuiltinWatch } from "../state/prototype-pollution.js";
 import { storeOnceCreated } from "../calls/first-incarnation.js";
+import { dispose } from "./kind.js";
 import { Presence } from "./presence.js";
 import { checkView } from "../views/check.js";
 import { Publisher, checkEvents } from "../views/publisher.js";
@@ -54,6 +56,7 @@ export class Host {
   effects = 0;
   #timeout;
   #hasReportedLateUse = false;
+  #isUnloaded = false;
 
   /**
    * Creates a room's object and its parts from the saved content. It throws if the room cannot be loaded.
@@ -91,6 +94,7 @@ export class Host {
 
     /** @type {Instance} */
     this.instance = this.#attempt("constructor", () => kind.instantiate(id, this.context));
+    room.data = { host: this }; // from here on, even a failed load must call `unload`
     this.record = new RoomRecord(kind, this.instance, room.saved, (name, action) => this.#attempt(name, action));
     this.rateLimits = this.record.rateLimits;
     /** When the room was loaded, if it may have replaced a deleted room then. */
@@ -161,6 +165,18 @@ export class Host {
       throw error;
     };
     void this.room.do(source ? () => this.room.track(source, fail) : fail);
+  }
+
+  /** Lets the room's object free its resources. It never rejects, so that it cannot hide the error of a failed load. */
+  async unload() {
+    const { reporter } = this.settings, source = `${this.kind.name}[Symbol.dispose]`;
+    this.#isUnloaded = true;
+    try {
+      await dispose(this.instance.object);
+    } catch (error) {
+      reporter.warn(source, "", `it threw ${inspect(error)}`);
+      if (!this.isCopy) reporter.notify(error, { room: this.room.name, function: source, user: undefined });
+    }
   }
 
   /** Computes a user's view and discards it. @param {Snapshot} snapshot @param {Caller} viewer */
@@ -238,6 +254,7 @@ export class Host {
 
   /** @param {() => void} showAll */
   #watchViews(showAll) {
+    if (this.#isUnloaded) return; // a view may read what the room has freed
     try {
       this.#attempt("view", showAll);
     } catch (error) {

@@ -46,7 +46,8 @@ export class Kind {
     const second = construct(Class, "");
     lockFields(second, sample);
     this.#constants = commonParts(sample.state ?? {}, second.state ?? {});
-    if (this.#constants.length) this.#construct("");
+    dispose(second);
+    if (this.#constants.length) this.initialState("");
 
     /** The initial state of the room with an empty ID, as of the backend's start. @type {unknown} */
     this.sampleState = sample.state ?? {};
@@ -67,6 +68,7 @@ export class Kind {
     if (seats.length && this.needsCreate) throw new TypeError(`${Class.name} has both seats and create, but quick match opens rooms without create; set the room up in join`);
     /** How many users a room admits, or 0 for a kind without seats. */
     this.seats = seats[0]?.count ?? 0;
+    dispose(sample);
   }
 
   /**
@@ -81,14 +83,21 @@ export class Kind {
 
   /** Constructs the class, and returns only its state. @param {string} id @returns {unknown} */
   initialState(id) {
-    return this.#construct(id).state ?? {};
+    const object = this.#construct(id);
+    dispose(object);
+    return object.state ?? {};
   }
 
   /** @param {string} id @param {RoomContext} context */
   instantiate(id, context) {
     const object = this.#construct(id);
-    lockFields(object, this.#sample);
-    return new Instance(object, context);
+    try {
+      lockFields(object, this.#sample);
+      return new Instance(object, context);
+    } catch (error) {
+      dispose(object);
+      throw error;
+    }
   }
 
   /** @param {string} id */
@@ -156,6 +165,9 @@ export class Instance {
     return [...new Set(names)].sort();
   }
 }
+
+/** Lets a room's object free its resources. Call it once for each object that was constructed. @param {object} object @returns {unknown} */
+export const dispose = (object) => /** @type {Partial<Disposable>} */ (object)[Symbol.dispose]?.();
 
 /** @param {unknown} name @returns {name is string} */
 const isReachable = (name) => typeof name === "string" && !(name in Room.prototype) && !HOOKS.includes(name);

@@ -113,6 +113,8 @@ export declare class Host {
      * @param {string} [source] the function to blame, such as "match.join", for an error that no function has thrown
      */
     report(error: unknown, source?: string): void;
+    /** Lets the room's object free its resources. It never rejects, so that it cannot hide the error of a failed load. */
+    unload(): Promise<void>;
     /** Computes a user's view and discards it. @param {Snapshot} snapshot @param {Caller} viewer */
     tryView(snapshot: Snapshot, viewer: Caller): void;
 }

@@ -64,3 +64,5 @@ export declare class Instance {
     /** Lists the names that `method` accepts, without running any getter. */
     methodNames(): string[];
 }
+/** Lets a room's object free its resources. Call it once for each object that was constructed. @param {object} object @returns {unknown} */
+export declare const dispose: (object: object) => unknown;
