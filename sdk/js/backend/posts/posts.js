@@ -19,7 +19,12 @@ import { encodeReason } from "../checks.js";
  *   deletion removes everywhere else
  */
 /** @typedef {PostNumber & { room: bigint, arrival: number, outcome: number }} Sender the last post that has arrived from one room */
-/** @typedef {{ horizon: number, list: Sender[] }} StoredSenders `horizon` is the latest arrival among the forgotten senders, or 0 */
+/**
+ * @typedef {object} StoredSenders
+ * @property {number} horizon the latest arrival among the forgotten senders, or 0
+ * @property {Sender[]} list
+ * @property {Buffer} [bytes] the encoded section, if that is known
+ */
 
 /** The size limits of a post's data, and of a room's name. */
 export const MAX_POST = 32 << 10, MAX_TARGET = 64;
@@ -28,6 +33,7 @@ export const HANDLED = 0, REFUSED = 1, FAILED = 2, TOO_OLD = 3;
 /** The latest time that a stored post or sender may have, in Unix milliseconds: the end of the year 9999. */
 const MAX_TIME = 253_402_300_799_999;
 const MAX_DETAIL = 123;
+const SENDER_SIZE = 4 * 8 + 1;
 /** An optional part of a Post frame starts with a length that no target's name has. The tags 0 and 1 then mean the sender info. */
 const OPTIONAL_PART = 0, REGION_TAG = 2;
 /** The HTTP status with which a target says that its handler has thrown for the first post of a batch. */
@@ -73,6 +79,11 @@ class Packer {
   /** @param {Buffer} bytes */
   data(bytes) {
     this.#at = this.bytes.writeUInt32BE(bytes.length, this.#at);
+    this.copy(bytes);
+  }
+
+  /** @param {Buffer} bytes */
+  copy(bytes) {
     this.#at += bytes.copy(this.bytes, this.#at);
   }
 }
@@ -232,11 +243,23 @@ export const decodeOutbox = (bytes) => unpack(bytes, (input) => {
   return { lastCounter, name, posts };
 });
 
-/** @param {StoredSenders} senders */
-export function encodeSenders({ horizon, list }) {
-  const out = new Packer(8 + list.length * (4 * 8 + 1));
+/**
+ * @param {StoredSenders} senders
+ * @param {StoredSenders} [earlier] an earlier version of the list. The senders that the list has kept from it are copied, in runs
+ */
+export function encodeSenders({ horizon, list, bytes }, earlier) {
+  if (bytes) return bytes;
+  const out = new Packer(8 + list.length * SENDER_SIZE);
   out.u64(horizon);
-  for (const { room, epoch, counter, arrival, outcome } of list) {
+
+  let kept = 0;
+  for (let from = 0; earlier?.bytes && from < earlier.list.length; from++) {
+    const start = from;
+    for (; kept < list.length && list[kept] === earlier.list[from]; kept++) from++;
+    out.copy(earlier.bytes.subarray(8 + start * SENDER_SIZE, 8 + from * SENDER_SIZE));
+  }
+
+  for (const { room, epoch, counter, arrival, outcome } of list.slice(kept)) {
     out.u64(room, epoch, counter, arrival);
     out.u8(outcome);
   }

@@ -1,4 +1,4 @@
-import { HANDLED, TOO_OLD, isAfter } from "./posts.js";
+import { HANDLED, TOO_OLD, encodeSenders, isAfter } from "./posts.js";
 /** @import { BatchedPost, Sender, StoredSenders } from "./posts.js" */
 
 /** A room forgets its oldest senders beyond MAX_SENDERS, and all once it is deleted, but none that has posted within the last RECENT_MS. */
@@ -15,8 +15,9 @@ export class SenderList {
   #byRoom;
   /** An upper bound on when the forgotten senders' posts were made or arrived, or 0 if no sender has been forgotten. */
   #horizon;
-  /** The cached result of `snapshot`. It is undefined after a change, and before the first post. @type {StoredSenders | undefined} */
+  /** The last result of `snapshot`. @type {StoredSenders | undefined} */
   #snapshot;
+  #hasChanged = false;
 
   /** @param {StoredSenders} [stored] */
   constructor(stored) {
@@ -59,7 +60,7 @@ export class SenderList {
     const now = Date.now(), arrival = Math.min(Math.max(now, time), now + CLOCK_SKEW_MS);
     this.#byRoom.delete(sender.room);
     this.#byRoom.set(sender.room, { ...sender, arrival });
-    this.#snapshot = undefined;
+    this.#hasChanged = true;
     this.forgetOld(MAX_SENDERS);
   }
 
@@ -69,7 +70,7 @@ export class SenderList {
       if (this.#byRoom.size <= keep || Date.now() - arrival <= RECENT_MS) return;
       this.#byRoom.delete(room);
       this.#horizon = Math.max(this.#horizon, arrival);
-      this.#snapshot = undefined;
+      this.#hasChanged = true;
     }
   }
 
@@ -78,8 +79,10 @@ export class SenderList {
    * object until the list changes.
    */
   snapshot() {
-    if (!this.#horizon && !this.#byRoom.size) return undefined;
-    this.#snapshot ??= { horizon: this.#horizon, list: [...this.#byRoom.values()] };
+    if (!this.#hasChanged) return this.#snapshot;
+    const senders = { horizon: this.#horizon, list: [...this.#byRoom.values()] };
+    this.#snapshot = { ...senders, bytes: encodeSenders(senders, this.#snapshot) };
+    this.#hasChanged = false;
     return this.#snapshot;
   }
 }

@@ -22,6 +22,8 @@ const STEP_SIZE = 12;
 const EMPTY_DELTA_SIZE = HEADER_SIZE + 8 + 2 * CHECKSUM_SIZE;
 /** The header and the handled list's count change on most commits, so matching against the base starts after them. */
 const VOLATILE_SIZE = HEADER_SIZE + 4;
+/** How many of the last bytes of the base's head are looked for in a later head. */
+const ANCHOR_SIZE = 32;
 
 /** Encodes one writer's states, each either in full or as a delta. Each record must be stored before the next is encoded. */
 export class StateEncoder {
@@ -58,12 +60,16 @@ function adopt(number, record, rope) {
   return { number, head: record.subarray(0, start), content, checksum: record.subarray(end), spent: 0 };
 }
 
-/** @param {Buffer} head @param {Buffer} baseHead */
+/** A head ends with its senders. That list loses its start and grows at its end, so its old end is in the middle. @param {Buffer} head @param {Buffer} baseHead */
 function stepsToHead(head, baseHead) {
   const builder = new StepBuilder(baseHead);
   builder.insert(head.subarray(0, VOLATILE_SIZE));
   builder.copy(VOLATILE_SIZE, VOLATILE_SIZE);
-  builder.insert(head.subarray(VOLATILE_SIZE));
+
+  const anchor = head.lastIndexOf(baseHead.subarray(-ANCHOR_SIZE)), oldEnd = anchor < VOLATILE_SIZE ? head.length : anchor + ANCHOR_SIZE;
+  builder.insert(head.subarray(VOLATILE_SIZE, oldEnd));
+  builder.copy(baseHead.length, baseHead.length);
+  builder.insert(head.subarray(oldEnd));
   return builder.finish().steps;
 }
 

@@ -6,7 +6,9 @@ import { test } from "node:test";
 import { readRoom } from "../../backend/backend.js";
 import { FEATURE_POSTS, POST } from "../../backend/tunnel/bodies.js";
 import * as posts from "../../backend/posts/posts.js";
+import { StateEncoder, expandDelta } from "../../backend/store/delta.js";
 import { decodeRecord, encodeRecord } from "../../backend/store/record.js";
+import { Rope } from "../../backend/store/rope.js";
 import { SenderList } from "../../backend/posts/senders.js";
 import { START, World } from "../alarms.js";
 import { until } from "../node.js";
@@ -247,4 +249,22 @@ test("a program that is older than kinds may keep its own value in room.kind, wh
   room.kind = { own: true };
   await backend.request(() => room.data++);
   assert.deepEqual([room.kind, (await readRoom(world.bucket, "2")).kind], [{ own: true }, undefined]);
+});
+
+test("a post to a room with 4,096 senders adds little to an incremental commit", (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: START });
+  const senders = new SenderList(), encoder = new StateEncoder(), content = new Rope("x".repeat(1 << 20));
+  const arrive = (room, counter) => senders.record(BigInt(room), { epoch: 1n, counter, time: Date.now() }, HANDLED);
+  const commit = (number) => encoder.encode(number, 1n, number - 1, { content, senders: senders.snapshot() }).record;
+  for (let room = 1; room <= 4096; room++) arrive(room, 1);
+  const base = commit(1);
+  t.mock.timers.tick(11 * MINUTE);
+
+  // The last posts are from known senders, which move from the middle of the list to its end.
+  for (const [i, room] of [5001, 5002, 5003, 5003, 4, 2000, 5001, 4096].entries()) {
+    arrive(room, 2 + i);
+    const record = commit(2 + i), { horizon, list } = senders.snapshot();
+    assert.deepEqual(expandDelta(decodeRecord(record, "room").delta, base, "room").senders, { horizon, list });
+    if (i < 5) assert.ok(record.length < 400, `${record.length} bytes`);
+  }
 });
