@@ -1,6 +1,7 @@
 // The objects that handlers receive.
 
 import { CloseError, checkOptions } from "./checks.js";
+import { commitlessResponses } from "./requests/reply.js";
 import { fetchFromRoom } from "./requests/room-fetch.js";
 import { Ticker } from "./room/ticker.js";
 /** @import { Info } from "./tunnel/bodies.js" */
@@ -112,6 +113,16 @@ export class Room {
    */
   skipCommitWhen(condition) {
     this.#state.stored?.skipCommitWhen(condition);
+  }
+
+  /**
+   * Lets a response of the `request` handler leave without a commit, and returns it. Use it only if the handler has changed nothing, and the
+   * response reveals nothing uncommitted.
+   * @param {Response} response
+   */
+  skipCommitFor(response) {
+    commitlessResponses.add(response);
+    return response;
   }
 
   /**

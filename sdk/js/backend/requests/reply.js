@@ -9,12 +9,17 @@ const HOP_BY_HOP = ["connection", "keep-alive", "proxy-connection", "te", "trail
 
 const ignore = () => {};
 
+/** The responses that were passed to `room.skipCommitFor`. @type {WeakSet<Response>} */
+export const commitlessResponses = new WeakSet();
+
 /** A response on its way to a node: the head, the part of the body that was ready at once, and a stream with the rest. */
 export class Reply {
   /** Whether the body is the event stream of a GET, which is not expected to end. */
   endless = false;
   /** Whether the SDK itself refuses the request, for a temporary reason. */
   temporary = false;
+  /** Whether the response hurries a commit, and waits for it. */
+  needsCommit = true;
   /** The reader of the rest of the body, or undefined if `body` is the whole body. @type {ReadableStreamDefaultReader | undefined} */
   #reader;
   /** The read that `#readAhead` has left pending, which `read` returns first. @type {Promise<Uint8Array | undefined> | undefined} */
@@ -60,6 +65,7 @@ export class Reply {
 
     const reply = new Reply(response.status), omitted = [...HOP_BY_HOP];
     reply.endless = method === "GET" && /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(response.headers.get("content-type") ?? "");
+    reply.needsCommit = !commitlessResponses.has(response);
     reply.#reader = response.body?.getReader();
     if (method === "HEAD") reply.cancel();
     else if (reply.#reader) await reply.#readAhead();

@@ -81,6 +81,12 @@ export declare class Room<RoomData = any, SessionData = any> {
      */
     skipCommitWhen(condition: (session: Session<SessionData>, data: Buffer) => boolean): void;
     /**
+     * Lets a response of the `request` handler leave without a commit, and returns it. Use it only if the handler has changed nothing, and the
+     * response reveals nothing uncommitted.
+     * @param {Response} response
+     */
+    skipCommitFor(response: Response): Response;
+    /**
      * Keeps an empty room loaded until work outside its handlers has settled. A planned move or stop first waits for the work that is pending
      * then, within `finishWithin`. If the room has an alarm and leaves all the same, the next backend loads it without waiting for the alarm.
      * @param {PromiseLike<unknown>} work its rejection is ignored

@@ -6,6 +6,7 @@ import { Refusal } from "../shared/errors.js";
 import { DEFAULT_APP, MAX_CALL, WINDOW } from "../shared/protocol.js";
 import { gameOf } from "./game.js";
 /** @import { App, Room as Session } from "@trunkline/client" */
+/** @import { Identity } from "@trunkline/client/identity" */
 /** @import { GameOptions } from "./client.js" */
 /** @import { Connection, Link, Listener } from "./link.js" */
 
@@ -32,8 +33,11 @@ function wholeURL(node) {
   throw new TypeError(`the node "${node}" must begin with http:// or https://`);
 }
 
-/** @param {GameOptions} options @param {(open: Open, link: Link) => Connection} attach */
-export async function connectWith({ onNewVersion, ...options }, attach) {
+/**
+ * @param {GameOptions} options @param {(open: Open, link: Link) => Connection} attach
+ * @param {(how: Parameters<typeof gameOf>[0] & { identity: Identity }, address: App) => any} [build] returns the game object
+ */
+export async function connectWith({ onNewVersion, ...options }, attach, build = gameOf) {
   const { version, remember = "document" in globalThis } = options, address = locate(options);
   const scope = `${address.nodes} ${address.app}`; // before `auto` extends its list
   const identity = await identify({ ...options, ...address, remember });
@@ -45,7 +49,7 @@ export async function connectWith({ onNewVersion, ...options }, attach) {
     forwardEvents(session, listener, name);
     return session;
   }, link);
-  return gameOf({ identity, version, onNewVersion, scope, dial });
+  return build({ identity, version, onNewVersion, scope, dial }, address);
 }
 
 /** @param {Session} session @param {Listener} link @param {string} name the room's */

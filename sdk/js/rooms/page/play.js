@@ -1,8 +1,9 @@
-// @trunkline/rooms/play is @trunkline/rooms/client with quick match and real-time rooms. Other games can keep the smaller client.
+// @trunkline/rooms/play is @trunkline/rooms/client with quick match, real-time rooms and spectators. Other games can keep the smaller client.
 
 import { connectWith } from "./connect.js";
 import { withMatch } from "./match.js";
 import { RealtimeConnection } from "./realtime/connection.js";
+import { SpectatorStream, fetchFrom, gameWithSpectators } from "./spectate.js";
 /** @import { GameOptions } from "./client.js" */
 
 export { CallError, Refusal, isRefusal, locate, watchRoom } from "./client.js";
@@ -27,5 +28,8 @@ export { smooth } from "./realtime/smooth.js";
  */
 export async function connect({ unreliable = true, ...options } = {}) {
   const mayUpgrade = unreliable && "WebTransport" in globalThis;
-  return withMatch(await connectWith(options, (open, link) => new RealtimeConnection(link, open, { mayUpgrade })));
+  const game = await connectWith(options, (open, link) => new RealtimeConnection(link, open, { mayUpgrade }), (how, { nodes }) => (
+    gameWithSpectators(how, (room, listener) => new SpectatorStream(fetchFrom(nodes, how.identity.token, room), listener))
+  ));
+  return withMatch(game);
 }

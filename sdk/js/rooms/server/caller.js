@@ -41,8 +41,17 @@ export function clientVersion() {
 }
 
 /**
+ * Reports whether a view is being computed for a spectator. A view that returns without reading `this.user` is computed once for all
+ * spectators. It throws outside a room's function.
+ * @returns {boolean}
+ */
+export function isSpectator() {
+  return requireRun("isSpectator").isSpectator;
+}
+
+/**
  * Removes a user from the room, together with the running function's changes. The user's `leave` runs, and all of that user's tabs are
- * closed with a refusal. A user who returns goes through `join`, so keep bans in the state. It does nothing if the user is offline.
+ * closed with a refusal. A user who returns goes through `join`, so keep bans in the state. A spectator's tabs are closed too.
  * If the backend crashes before it has closed the tabs, they rejoin.
  * @param {string} user
  * @param {string} [code] of the refusal, as for `refuse`

@@ -30,7 +30,7 @@ export class ClientVersions {
     return typeof expected === "number" && expected >= this.oldest && expected < this.newest && Number.isInteger(expected) ? expected : this.newest;
   }
 
-  /** @param {Session} session */
+  /** @param {Pick<Session, "info">} session */
   of(session) {
     return this.oldest === this.newest ? this.newest : this.resolve(expectedVersionOf(session));
   }

@@ -17,6 +17,7 @@ import { Reporter } from "./host/reporter.js";
 import { whileLoading } from "./host/run.js";
 import { checkFunctionTimeout } from "./host/timeout.js";
 import { isServerCall, receiveServerCall } from "./calls/server-calls.js";
+import { isSpectating } from "./spectating/audience.js";
 /** @import { Caller, Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
 /** @import { Settings } from "./host/host.js" */
@@ -146,6 +147,7 @@ function save({ record, kind, room, settings, simulation }) {
 
 /** @param {Host} host @param {Request} request @param {Caller} caller */
 async function respond(host, request, caller) {
+  if (host.audience && isSpectating(request)) return host.room.skipCommitFor(host.audience.open(request, caller));
   if (!caller.server) return new Response("only the app's rooms and servers can ask a typed room", { status: 403 });
   if (isInspection(request)) return inspect(host, request);
   return isServerCall(request) ? receiveServerCall(host, request) : answer(host, request);

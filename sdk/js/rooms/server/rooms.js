@@ -6,13 +6,14 @@
 
 export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
-export { caller, clientVersion, kick } from "./caller.js";
+export { caller, clientVersion, isSpectator, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
 export { RealtimeRoom, input } from "./realtime-room.js";
 export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./host/run.js";
 export { seats } from "./seats.js";
 export { serve } from "./serve.js";
+export { spectators } from "./spectators.js";
 export { task } from "./task.js";
 
 /** @typedef {import("../shared/types.js").Definition} Definition */
@@ -23,6 +24,7 @@ export { task } from "./task.js";
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
 /** @typedef {import("./seats.js").Seats} Seats */
+/** @typedef {import("./spectators.js").Spectators} Spectators */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
 /** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */

@@ -4,14 +4,16 @@ import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError } from "@trunkline/backend";
 import { startApp } from "@trunkline/backend/testing";
-import { gameOf, withAnyName } from "../page/game.js";
+import { withAnyName } from "../page/game.js";
 import { withMatch } from "../page/match.js";
 import { RealtimeConnection } from "../page/realtime/connection.js";
+import { gameWithSpectators } from "../page/spectate.js";
 import { matchmakerOf } from "../shared/matching.js";
 import { TRY_LATER, nameOf } from "../shared/protocol.js";
 import { connectServer } from "./server-client.js";
 import { handlersOf, withoutTypedOptions } from "./handlers.js";
 import { describePost } from "./host/posts.js";
+import { TestSpectators } from "./testing-spectators.js";
 import { TestTasks } from "./testing-tasks.js";
 /** @import { Handlers } from "@trunkline/backend" */
 /** @import { Player, TestApp, TestContext, TestOptions, User } from "@trunkline/backend/testing" */
@@ -155,6 +157,7 @@ export class TestGame {
   #release;
   #timeout;
   #tasks;
+  #spectators;
   /** @type {Set<Link>} */
   #links = new Set();
 
@@ -167,6 +170,7 @@ export class TestGame {
     this.#release = release;
     this.#timeout = timeout;
     this.#tasks = new TestTasks(app, release.hosts, timeout);
+    this.#spectators = new TestSpectators(app, release.hosts);
     const { url, secret } = app.access;
     /** @type {any} */
     const server = connectServer({ nodes: url, secret, app: createHash("sha256").update(secret).digest("hex") });
@@ -175,7 +179,9 @@ export class TestGame {
       const room = server[kind](...given);
       return withAnyName({}, (method) => (/** @type {unknown[]} */ ...args) => this.#finish(`the server's call ${method}`, room[method](...args)));
     });
-    release.onFatal = (error) => this.#links.forEach((link) => link.end(FAILED, String(error))); // no wait for a room may hang
+    release.onFatal = (error) => { // no wait for a room may hang
+      for (const link of [...this.#links, ...this.#spectators.links]) link.end(FAILED, String(error));
+    };
   }
 
   /**
@@ -186,7 +192,7 @@ export class TestGame {
    * @returns {PlayableGame<R>}
    */
   as(user, { version, onNewVersion, region } = {}) {
-    return withMatch(gameOf({
+    return withMatch(gameWithSpectators({
       user: typeof user === "string" ? user : user?.user,
       version,
       onNewVersion,
@@ -196,7 +202,7 @@ export class TestGame {
         return new RealtimeConnection(link, (listener) => new KitConnection(join, listener), { isStepped: true });
       },
       call: (link, name, input) => RealtimeConnection.of(link)?.isInput(name) ? link.call(name, input) : this.#finish(`the call ${name}`, link.call(name, input)),
-    }), (joining) => this.#finish("a match", joining));
+    }, (room, listener) => this.#spectators.open(room, user, listener)), (joining) => this.#finish("a match", joining));
   }
 
   /**
@@ -320,17 +326,21 @@ export class TestGame {
     const stop = new AbortController(), timedOut = new Error(`timed out after ${this.#timeout} ms waiting for ${what}`);
     const limit = sleep(this.#timeout, undefined, { signal: stop.signal }).then(() => Promise.reject(timedOut));
     try {
-      return await Promise.race([step.finally(() => this.#awaitViews()), limit]);
+      return await Promise.race([step.finally(() => this.#awaitViews(stop.signal)), limit]);
     } finally {
       stop.abort();
       this.#release.throwIfFailed(); // the room's exception says more than the step's error
     }
   }
 
-  /** Waits until connected pages have current views. Each calls the invalid name "", whose refusal arrives after all earlier changes. */
-  async #awaitViews() {
+  /**
+   * Waits until connected pages have current views. Each player calls the invalid name "", whose refusal arrives after all earlier changes.
+   * @param {AbortSignal} signal
+   */
+  async #awaitViews(signal) {
     const joined = [...this.#links].filter(({ snapshot }) => snapshot.status === "connected");
     await Promise.allSettled(joined.map(awaitView));
+    await this.#spectators.awaitViews(signal);
   }
 }
 

@@ -39,6 +39,9 @@ import { checkJSON } from "./json.js";
  * @property {Patch[]} [patches] change the page's view
  * @property {import("./realtime/protocol.js").StreamStart} [realtime] comes with the view that starts a stream of frames
  * @property {true} [replaced] in a real-time room: another session has synced for the same page, and gets all later events
+ * @property {string} [refused] in a spectator's stream: the code with which the room ends it
+ * @property {string} [frame] in a spectator's stream: a binary frame, in Base64
+ * @property {number} [beat] in a spectator's stream: the number of a heartbeat
  * @property {EventMessage[]} [events]
  * @property {Reply[]} [replies]
  */

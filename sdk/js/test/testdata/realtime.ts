@@ -1,7 +1,7 @@
 // Each line with a comment "error:" must fail with that text.
 
-import { RealtimeRoom, Room, call, input, seats } from "@trunkline/rooms";
-import { connect, networkOf, smooth } from "@trunkline/rooms/play";
+import { RealtimeRoom, Room, call, input, seats, spectators } from "@trunkline/rooms";
+import { connect, networkOf, smooth, watchRoom } from "@trunkline/rooms/play";
 import { z } from "zod";
 
 type Blob = { x: number; y: number };
@@ -16,6 +16,7 @@ class Scores extends Room {
 class Arena extends RealtimeRoom {
   tickEvery = 50;
   seats = seats(16);
+  spectators = spectators(() => this.state.mode === "open");
   decimals = { x: 1 };
   state = { blobs: {} as Record<string, Blob>, mode: this.seats.key };
   steer = input(Stick, (stick) => move(this.state.blobs[this.user], stick));
@@ -33,7 +34,12 @@ export const rtt: number = networkOf(arena).rtt;
 arena.steer({ dx: 1, dy: 0 });
 arena.jump();
 smooth(other)(0);
+const watched = game.arena.spectate(arena.id);
+export const modes: (string | undefined)[] = [smooth(watched)(0)?.mode, watchRoom(game.arena.spectate, arena.id).get().state?.mode];
 
+game.scores.spectate(); // error: Property 'spectate' does not exist
+watched.buy("red"); // error: Property 'buy' does not exist
+watched.jump(); // error: Property 'jump' does not exist
 game.scores.match(); // error: Property 'match' does not exist
 arena.steer({ dx: "1", dy: 0 }); // error: not assignable to type 'number'
 frame(0, { buy: "red" }); // error: 'buy' does not exist

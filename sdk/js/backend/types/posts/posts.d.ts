@@ -42,8 +42,15 @@ export type Sender = PostNumber & {
     outcome: number;
 };
 export type StoredSenders = {
+    /**
+     * the latest arrival among the forgotten senders, or 0
+     */
     horizon: number;
     list: Sender[];
+    /**
+     * the encoded section, if that is known
+     */
+    bytes?: Buffer;
 };
 /** @import { DeadLetter } from "./dead-letters.js" */
 /** @typedef {{ epoch: bigint, counter: number }} PostNumber orders the posts of one room, also across its deletions */
@@ -61,7 +68,12 @@ export type StoredSenders = {
  *   deletion removes everywhere else
  */
 /** @typedef {PostNumber & { room: bigint, arrival: number, outcome: number }} Sender the last post that has arrived from one room */
-/** @typedef {{ horizon: number, list: Sender[] }} StoredSenders `horizon` is the latest arrival among the forgotten senders, or 0 */
+/**
+ * @typedef {object} StoredSenders
+ * @property {number} horizon the latest arrival among the forgotten senders, or 0
+ * @property {Sender[]} list
+ * @property {Buffer} [bytes] the encoded section, if that is known
+ */
 /** The size limits of a post's data, and of a room's name. */
 export declare const MAX_POST: number, MAX_TARGET = 64;
 /** The outcomes of a post at its target. TOO_OLD means that the post may have been handled, but the target has forgotten its sender. */
@@ -96,7 +108,10 @@ export declare function decodeResult(payload: Uint8Array): Result;
 export declare function encodeOutbox({ lastCounter, name, posts }: StoredOutbox): Buffer;
 /** @param {Buffer} bytes @returns {StoredOutbox | undefined} */
 export declare const decodeOutbox: (bytes: Buffer) => StoredOutbox | undefined;
-/** @param {StoredSenders} senders */
-export declare function encodeSenders({ horizon, list }: StoredSenders): Buffer;
+/**
+ * @param {StoredSenders} senders
+ * @param {StoredSenders} [earlier] an earlier version of the list. The senders that the list has kept from it are copied, in runs
+ */
+export declare function encodeSenders({ horizon, list, bytes }: StoredSenders, earlier?: StoredSenders): Buffer;
 /** @param {Buffer} bytes @returns {StoredSenders | undefined} */
 export declare const decodeSenders: (bytes: Buffer) => StoredSenders | undefined;

@@ -1,3 +1,5 @@
+/** The responses that were passed to `room.skipCommitFor`. @type {WeakSet<Response>} */
+export declare const commitlessResponses: WeakSet<Response>;
 /** A response on its way to a node: the head, the part of the body that was ready at once, and a stream with the rest. */
 export declare class Reply {
     #private;
@@ -8,6 +10,8 @@ export declare class Reply {
     endless: boolean;
     /** Whether the SDK itself refuses the request, for a temporary reason. */
     temporary: boolean;
+    /** Whether the response hurries a commit, and waits for it. */
+    needsCommit: boolean;
     /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */
     constructor(status: number, headers?: Buffer, body?: Buffer);
     /**

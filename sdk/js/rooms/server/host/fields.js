@@ -6,10 +6,11 @@ import { Call } from "../call.js";
 import { Input } from "../realtime-room.js";
 import { RoomEvent } from "../room.js";
 import { Seats } from "../seats.js";
+import { Spectators } from "../spectators.js";
 import { Task } from "../task.js";
 import { FIELD_ADVICE } from "./run.js";
 
-const MEMBERS = [Call, Input, RoomEvent, Seats, Task];
+const MEMBERS = [Call, Input, RoomEvent, Seats, Spectators, Task];
 const MUTATORS = ["set", "add", "delete", "clear"];
 
 /** @type {WeakSet<object>} */

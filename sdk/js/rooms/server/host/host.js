@@ -2,6 +2,7 @@ import { inspect } from "node:util";
 import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../../shared/errors.js";
 import { copyJSON } from "../../shared/json.js";
+import { NO_SPECTATORS } from "../../shared/spectating.js";
 import { Alarm } from "./alarm.js";
 import { askRoom } from "./ask.js";
 import { BuiltinWatch } from "../state/prototype-pollution.js";
@@ -13,6 +14,7 @@ import { Publisher, checkEvents } from "../views/publisher.js";
 import { Seating } from "../matching/seating.js";
 import { captureView } from "../realtime/capture.js";
 import { Simulation } from "../realtime/simulation.js";
+import { Audience } from "../spectating/audience.js";
 import { RoomRecord } from "../storage/record.js";
 import { FunctionError, LateUseError } from "./reporter.js";
 import { Run, callerOf } from "./run.js";
@@ -23,6 +25,7 @@ import { FunctionTimeout, isThenable, withTimeout } from "./timeout.js";
 /** @import { Outcome } from "../../shared/protocol.js" */
 /** @import { Instance, Kind } from "./kind.js" */
 /** @import { Change } from "../views/publisher.js" */
+/** @import { User, Viewer } from "../views/views.js" */
 /** @import { Reporter } from "./reporter.js" */
 /** @import { Caller, Invocation, Snapshot, RoomContext } from "./run.js" */
 
@@ -109,9 +112,12 @@ export class Host {
     this.simulation = kind.realtime && new Simulation(this, kind.realtime);
     /** @type {Seating | undefined} */
     this.seating = kind.seats ? new Seating(this, id, kind.seats) : undefined;
+    /** @type {Audience | undefined} */
+    this.audience = this.instance.spectators && new Audience(this);
     this.publisher = new Publisher(room, this.snapshot, { clients: kind.clients, life: this.record.incarnation }, {
       viewerOf: (snapshot) => (session, before) => this.#viewOf(snapshot, callerOf(session), before),
-      watch: (showAll) => this.#watchViews(showAll),
+      watch: (showAll) => this.watchViews(showAll),
+      onShown: (changes) => this.audience?.show(changes),
     }, kind.isOptimistic);
   }
 
@@ -184,6 +190,26 @@ export class Host {
     this.#attempt("view", () => this.#viewOf(snapshot, viewer, undefined));
   }
 
+  /** @param {Snapshot} snapshot @returns {Viewer} */
+  spectatorViewer(snapshot) {
+    return (user, before) => this.#viewOf(snapshot, callerOf(user), before, true);
+  }
+
+  /** Runs the class's check of a spectator, and returns the code of its refusal, if any. @param {Snapshot} snapshot @param {User} user */
+  checkSpectator(snapshot, user) {
+    /** @type {Invocation} */
+    const invocation = { name: "spectators", caller: callerOf(user), access: "read", isSpectator: true };
+    const run = new Run(this.context, snapshot, invocation);
+    try {
+      return refusalOfCheck(run.enter(() => this.instance.spectators?.check()));
+    } catch (error) {
+      if (error instanceof Refusal) return error.code;
+      throw new FunctionError(this.kind.name, invocation, error);
+    } finally {
+      run.end();
+    }
+  }
+
   /**
    * A synchronous function ends without yielding, so that its writes to constants are undone before another room runs.
    * @param {Step} step @returns {Outcome | Promise<Outcome>}
@@ -252,8 +278,8 @@ export class Host {
     });
   }
 
-  /** @param {() => void} showAll */
-  #watchViews(showAll) {
+  /** Runs a round of views, and reports its exception. @param {() => void} showAll */
+  watchViews(showAll) {
     if (this.#isUnloaded) return; // a view may read what the room has freed
     try {
       this.#attempt("view", showAll);
@@ -289,12 +315,13 @@ export class Host {
     if (publishes) this.publish({ events: run.events, kicked: run.kicks.map(({ user }) => user), isCheckpointed: isRealtime && !run.isDeleting });
     if (changesTasks) this.tasks.advance();
     for (const { user, code } of run.kicks) this.presence.kick(user, code);
+    for (const { user, code } of run.spectatorKicks) this.audience?.kick(user, code);
   }
 
   /** @param {Snapshot} snapshot @param {Caller} viewer @param {unknown} before the viewer's previous view */
-  #viewOf(snapshot, viewer, before) {
+  #viewOf(snapshot, viewer, before, isSpectator = false) {
     /** @type {Invocation} */
-    const invocation = { name: "view", caller: viewer, access: "read" };
+    const invocation = { name: "view", caller: viewer, access: "read", isSpectator };
     const run = new Run(this.context, snapshot, invocation);
     try {
       const view = run.enter(() => (this.simulation ? captureView : checkView)(this.instance.object.view?.(), before)) ?? null;
@@ -328,6 +355,15 @@ function checkResult(result) {
   if (result !== undefined && Buffer.byteLength(JSON.stringify(result)) > MAX_RESULT) {
     throw new RangeError("the result exceeds the limit of 32 KiB; show large data in the view");
   }
+}
+
+/** Only `true` admits a spectator, so that a promise cannot. @param {unknown} result */
+function refusalOfCheck(result) {
+  if (result === true) return undefined;
+  if (result instanceof Refusal) return result.code;
+  if (!result) return NO_SPECTATORS;
+  Promise.resolve(result).catch(() => {});
+  throw new TypeError("the check of spectators must be synchronous, and return true, false or a refusal; keep what it needs in the state or in tokens");
 }
 
 /** @param {Refusal} refusal @returns {Outcome} */

@@ -6,6 +6,7 @@ import { RealtimeSettings } from "../realtime/settings.js";
 import { Input, RealtimeRoom } from "../realtime-room.js";
 import { Room, RoomEvent, construct } from "../room.js";
 import { Seats } from "../seats.js";
+import { Spectators } from "../spectators.js";
 import { commonParts, guardConstructor } from "../state/constants.js";
 import { dataFieldsOf, lockFields } from "./fields.js";
 import { adopt, runOf } from "./run.js";
@@ -63,6 +64,9 @@ export class Kind {
     /** Whether the kind's class has `create`, so that its rooms exist only after that has run. */
     this.needsCreate = Object.hasOwn(sample, "create") || "create" in Class.prototype;
 
+    const checks = Object.values(sample).filter((member) => member instanceof Spectators);
+    if (checks.length > 1) throw new TypeError(`${Class.name} has several fields with spectators; keep one`);
+
     const seats = Object.values(sample).filter((member) => member instanceof Seats);
     if (seats.length > 1) throw new TypeError(`${Class.name} has several fields with seats; keep one`);
     if (seats.length && this.needsCreate) throw new TypeError(`${Class.name} has both seats and create, but quick match opens rooms without create; set the room up in join`);
@@ -119,6 +123,8 @@ export class Instance {
   tasks = new Map();
   /** The field name of each event and task. @type {Map<object, string>} */
   memberNames = new Map();
+  /** @type {Spectators | undefined} */
+  spectators;
 
   /** @param {Room & Definition} object @param {RoomContext} context */
   constructor(object, context) {
@@ -130,6 +136,7 @@ export class Instance {
       if (member instanceof Call) this.calls.set(name, member);
       if (member instanceof Input) this.inputs.set(name, member);
       if (member instanceof Seats) adopt(member, context);
+      if (member instanceof Spectators) this.spectators = member;
       const definition = definitionOf(member);
       if (definition) this.tasks.set(name, definition);
       if (definition || member instanceof RoomEvent) this.memberNames.set(member, name);

@@ -25,6 +25,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
  * @property {Caller} [caller]
  * @property {Access} [access]
  * @property {boolean} [isTask] whether the function is one of a task's handlers
+ * @property {boolean} [isSpectator] whether the function is a spectator's view or check
  * @property {Engine} [engine] provides the writable state. A real-time room's ticks and inputs have their own
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
@@ -140,6 +141,8 @@ export class Run {
   events = [];
   /** @type {{ user: string, code: string }[]} */
   kicks = [];
+  /** The kicked users who are not online, and so may be spectators. @type {{ user: string, code: string }[]} */
+  spectatorKicks = [];
   builtins = new BuiltinWatch();
   #caller;
   #isTask;
@@ -151,13 +154,14 @@ export class Run {
   #admitted;
 
   /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
-  constructor(context, { state, online, alarmAt, tasks, admitted }, { name, caller = {}, access = "write", depth = 0, isTask = false, engine = drafts }) {
+  constructor(context, { state, online, alarmAt, tasks, admitted }, { name, caller = {}, access = "write", depth = 0, isTask = false, isSpectator = false, engine = drafts }) {
     this.name = name;
     this.depth = depth;
     this.context = context;
     this.#caller = caller;
     this.access = access;
     this.#isTask = isTask;
+    this.isSpectator = isSpectator;
     this.tasks = tasks;
     this.#online = online;
     this.#alarmAt = alarmAt;
@@ -272,7 +276,7 @@ export class Run {
   /** @param {string} user @param {string} code */
   kick(user, code) {
     this.#requireWrite("kick a user");
-    if (!this.#online.includes(user)) return;
+    if (!this.#online.includes(user)) return void this.spectatorKicks.push({ user, code });
     this.#online = Object.freeze(this.#online.filter((other) => other !== user));
     this.kicks.push({ user, code });
   }

@@ -41,6 +41,7 @@ import { Views } from "./views.js";
  * @typedef {object} Source
  * @property {(snapshot: Snapshot) => Viewer} viewerOf
  * @property {(showAll: () => void) => void} watch runs one round of views, and reports its exception
+ * @property {(changes: Change[]) => void} [onShown] gets the changes of each flush, after the players
  */
 /** @typedef {{ snapshot: Snapshot, isTick: boolean, isDeleted: boolean, sender: Sender }} Round */
 
@@ -154,6 +155,7 @@ export class Publisher {
     if (!snapshot) return;
     for (const change of changes) this.#owe(change);
     this.#source.watch(() => this.#show(snapshot, changes, isTick));
+    this.#source.onShown?.(changes);
   }
 
   /** Flushes, and sends each stream a frame even if nothing has changed, because clients pace their playback and inputs by frames. */

@@ -1,10 +1,13 @@
+import { gameOf } from "./game.js";
 import type { App, Room as Session } from "@trunkline/client";
+import type { Identity } from "@trunkline/client/identity";
 import type { GameOptions } from "./client.js";
 import type { Connection, Link, Listener } from "./link.js";
 export type Open = (listener: Listener, options?: {
     unreliable: boolean;
 }) => Session;
 /** @import { App, Room as Session } from "@trunkline/client" */
+/** @import { Identity } from "@trunkline/client/identity" */
 /** @import { GameOptions } from "./client.js" */
 /** @import { Connection, Link, Listener } from "./link.js" */
 /** Starts a session in a room. @typedef {(listener: Listener, options?: { unreliable: boolean }) => Session} Open */
@@ -15,5 +18,10 @@ export type Open = (listener: Listener, options?: {
  * @returns {App}
  */
 export declare function locate({ nodes, app }?: Partial<App>): App;
-/** @param {GameOptions} options @param {(open: Open, link: Link) => Connection} attach */
-export declare function connectWith({ onNewVersion, ...options }: GameOptions, attach: (open: Open, link: Link) => Connection): Promise<any>;
+/**
+ * @param {GameOptions} options @param {(open: Open, link: Link) => Connection} attach
+ * @param {(how: Parameters<typeof gameOf>[0] & { identity: Identity }, address: App) => any} [build] returns the game object
+ */
+export declare function connectWith({ onNewVersion, ...options }: GameOptions, attach: (open: Open, link: Link) => Connection, build?: (how: Parameters<typeof gameOf>[0] & {
+    identity: Identity;
+}, address: App) => any): Promise<any>;

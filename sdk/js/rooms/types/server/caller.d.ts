@@ -22,8 +22,14 @@ export declare function caller<Claims extends object = Record<string, any>>(): C
  */
 export declare function clientVersion(): number;
 /**
+ * Reports whether a view is being computed for a spectator. A view that returns without reading `this.user` is computed once for all
+ * spectators. It throws outside a room's function.
+ * @returns {boolean}
+ */
+export declare function isSpectator(): boolean;
+/**
  * Removes a user from the room, together with the running function's changes. The user's `leave` runs, and all of that user's tabs are
- * closed with a refusal. A user who returns goes through `join`, so keep bans in the state. It does nothing if the user is offline.
+ * closed with a refusal. A user who returns goes through `join`, so keep bans in the state. A spectator's tabs are closed too.
  * If the backend crashes before it has closed the tabs, they rejoin.
  * @param {string} user
  * @param {string} [code] of the refusal, as for `refuse`

@@ -15,8 +15,8 @@ export declare class ClientVersions {
     constructor(newest: number, oldest: unknown);
     /** Returns the version in which a client is served. One outside the range gets the newest, and so learns that it is outdated. @param {unknown} expected */
     resolve(expected: unknown): number;
-    /** @param {Session} session */
-    of(session: Session): number;
+    /** @param {Pick<Session, "info">} session */
+    of(session: Pick<Session, "info">): number;
     /** The versions that a dry run tests. Versions may be dates, so the whole range can be long. */
     get samples(): number[];
 }

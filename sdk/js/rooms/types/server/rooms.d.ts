@@ -1,12 +1,13 @@
 export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
-export { caller, clientVersion, kick } from "./caller.js";
+export { caller, clientVersion, isSpectator, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
 export { RealtimeRoom, input } from "./realtime-room.js";
 export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./host/run.js";
 export { seats } from "./seats.js";
 export { serve } from "./serve.js";
+export { spectators } from "./spectators.js";
 export { task } from "./task.js";
 export type Definition = import("../shared/types.js").Definition;
 export type FailedPost = import("../shared/types.js").FailedPost;
@@ -16,6 +17,7 @@ export type RateLimit = import("./call.js").RateLimit;
 export type CallerInfo = import("./caller.js").CallerInfo;
 export type Input<Value> = import("./realtime-room.js").Input<Value>;
 export type Seats = import("./seats.js").Seats;
+export type Spectators = import("./spectators.js").Spectators;
 export type Task<Input> = import("./task.js").Task<Input>;
 export type TaskContext = import("./task.js").TaskContext;
 export type TaskDefinition<Input, Result> = import("./task.js").TaskDefinition<Input, Result>;
@@ -33,6 +35,7 @@ export type ErrorContext = import("./host/reporter.js").ErrorContext;
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
 /** @typedef {import("./seats.js").Seats} Seats */
+/** @typedef {import("./spectators.js").Spectators} Spectators */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */
 /** @typedef {import("./task.js").TaskContext} TaskContext */
 /** @template Input @template Result @typedef {import("./task.js").TaskDefinition<Input, Result>} TaskDefinition */

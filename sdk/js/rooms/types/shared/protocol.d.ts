@@ -83,6 +83,18 @@ export type Down = {
      * in a real-time room: another session has synced for the same page, and gets all later events
      */
     replaced?: true;
+    /**
+     * in a spectator's stream: the code with which the room ends it
+     */
+    refused?: string;
+    /**
+     * in a spectator's stream: a binary frame, in Base64
+     */
+    frame?: string;
+    /**
+     * in a spectator's stream: the number of a heartbeat
+     */
+    beat?: number;
     events?: EventMessage[];
     replies?: Reply[];
 };
@@ -121,6 +133,9 @@ export type Down = {
  * @property {Patch[]} [patches] change the page's view
  * @property {import("./realtime/protocol.js").StreamStart} [realtime] comes with the view that starts a stream of frames
  * @property {true} [replaced] in a real-time room: another session has synced for the same page, and gets all later events
+ * @property {string} [refused] in a spectator's stream: the code with which the room ends it
+ * @property {string} [frame] in a spectator's stream: a binary frame, in Base64
+ * @property {number} [beat] in a spectator's stream: the number of a heartbeat
  * @property {EventMessage[]} [events]
  * @property {Reply[]} [replies]
  */

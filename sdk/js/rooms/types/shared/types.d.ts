@@ -3,6 +3,7 @@ import type { Call } from "../server/call.js";
 import type { Input } from "../server/realtime-room.js";
 import type { Room, RoomEvent } from "../server/room.js";
 import type { Seats } from "../server/seats.js";
+import type { Spectators } from "../server/spectators.js";
 import type { Refusal } from "./errors.js";
 /** What a room's class may define besides its calls, events and methods: its state and version, and hooks such as `view` and `join`. */
 export interface Definition {
@@ -177,12 +178,23 @@ export interface MatchEntrance<R> extends Entrance<R> {
      */
     match(key?: string): Promise<Handle<R>>;
 }
-type HasSeats<R> = {
-    [Name in keyof R]-?: R[Name] extends Seats ? 0 extends 1 & R[Name] ? never : true : never;
+/** A room as its spectators can use it: with its view and events, and without its calls and inputs. */
+export type Spectated<R> = {
+    [Name in keyof R as R[Name] extends Call<any, any> | Input<any> ? never : Name]: R[Name];
+};
+/** What a kind with `spectators` adds to its entry point. */
+export interface SpectatorEntrance<R> {
+    /** Watches a room without joining it. It also works as the first argument of `useRoom` and `watchRoom`. */
+    readonly spectate: Entrance<Spectated<R>>;
+}
+type Has<R, Member> = {
+    [Name in keyof R]-?: R[Name] extends Member ? 0 extends 1 & R[Name] ? never : true : never;
 }[keyof R];
-/** A `Game` from @trunkline/rooms/play, in which the kinds with `seats` have `match`. */
+/** A `Game` from @trunkline/rooms/play, in which the kinds with `seats` have `match`, and those with `spectators` have `spectate`. */
 export type PlayableGame<Rooms> = Game<Rooms> & {
-    readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? true extends HasSeats<Instance<Rooms[Kind]>> ? Kind : never : never]: MatchEntrance<Instance<Rooms[Kind]>>;
+    readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? true extends Has<Instance<Rooms[Kind]>, Seats> ? Kind : never : never]: MatchEntrance<Instance<Rooms[Kind]>>;
+} & {
+    readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? true extends Has<Instance<Rooms[Kind]>, Spectators> ? Kind : never : never]: SpectatorEntrance<Instance<Rooms[Kind]>>;
 };
 type Mutable<T> = T extends object ? {
     -readonly [Key in keyof T]: Mutable<T[Key]>;

@@ -3,12 +3,14 @@ import { Presence } from "./presence.js";
 import { Publisher } from "../views/publisher.js";
 import { Seating } from "../matching/seating.js";
 import { Simulation } from "../realtime/simulation.js";
+import { Audience } from "../spectating/audience.js";
 import { RoomRecord } from "../storage/record.js";
 import { TaskRunner } from "../tasks/runner.js";
 import type { Room } from "@trunkline/backend";
 import type { Outcome } from "../../shared/protocol.js";
 import type { Instance, Kind } from "./kind.js";
 import type { Change } from "../views/publisher.js";
+import type { User, Viewer } from "../views/views.js";
 import type { Reporter } from "./reporter.js";
 import type { Caller, Invocation, Snapshot, RoomContext } from "./run.js";
 export type Action = {
@@ -79,6 +81,8 @@ export declare class Host {
     simulation: Simulation | undefined;
     /** @type {Seating | undefined} */
     seating: Seating | undefined;
+    /** @type {Audience | undefined} */
+    audience: Audience | undefined;
     publisher: Publisher;
     /** Set when a function reads a value that a copy has to make up, such as `this.sessions`. Only a dry run resets and reads it. */
     hasReadPlaceholder: boolean;
@@ -117,4 +121,10 @@ export declare class Host {
     unload(): Promise<void>;
     /** Computes a user's view and discards it. @param {Snapshot} snapshot @param {Caller} viewer */
     tryView(snapshot: Snapshot, viewer: Caller): void;
+    /** @param {Snapshot} snapshot @returns {Viewer} */
+    spectatorViewer(snapshot: Snapshot): Viewer;
+    /** Runs the class's check of a spectator, and returns the code of its refusal, if any. @param {Snapshot} snapshot @param {User} user */
+    checkSpectator(snapshot: Snapshot, user: User): any;
+    /** Runs a round of views, and reports its exception. @param {() => void} showAll */
+    watchViews(showAll: () => void): void;
 }

@@ -3,6 +3,7 @@ import { ClientVersions } from "../client-version.js";
 import { RealtimeSettings } from "../realtime/settings.js";
 import { Input } from "../realtime-room.js";
 import { Room } from "../room.js";
+import { Spectators } from "../spectators.js";
 import type { Definition, RoomClass } from "../../shared/types.js";
 import type { RoomContext } from "./run.js";
 import type { CheckedDefinition } from "../task.js";
@@ -54,6 +55,8 @@ export declare class Instance {
     tasks: Map<string, CheckedDefinition>;
     /** The field name of each event and task. @type {Map<object, string>} */
     memberNames: Map<object, string>;
+    /** @type {Spectators | undefined} */
+    spectators: Spectators | undefined;
     /** @param {Room & Definition} object @param {RoomContext} context */
     constructor(object: Room & Definition, context: RoomContext);
     /**

@@ -35,6 +35,10 @@ export type Invocation = {
      */
     isTask?: boolean;
     /**
+     * whether the function is a spectator's view or check
+     */
+    isSpectator?: boolean;
+    /**
      * provides the writable state. A real-time room's ticks and inputs have their own
      */
     engine?: Engine;
@@ -90,6 +94,7 @@ export type RoomContext = {
  * @property {Caller} [caller]
  * @property {Access} [access]
  * @property {boolean} [isTask] whether the function is one of a task's handlers
+ * @property {boolean} [isSpectator] whether the function is a spectator's view or check
  * @property {Engine} [engine] provides the writable state. A real-time room's ticks and inputs have their own
  * @property {number} [depth] the length of the chain of asks that led to the function
  */
@@ -147,6 +152,7 @@ export declare class Run {
     depth: number;
     context: RoomContext;
     access: Access;
+    isSpectator: boolean;
     tasks: readonly SavedTask[];
     hasEnded: boolean;
     hasTimedOut: boolean;
@@ -169,9 +175,14 @@ export declare class Run {
         user: string;
         code: string;
     }[];
+    /** The kicked users who are not online, and so may be spectators. @type {{ user: string, code: string }[]} */
+    spectatorKicks: {
+        user: string;
+        code: string;
+    }[];
     builtins: BuiltinWatch;
     /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
-    constructor(context: RoomContext, { state, online, alarmAt, tasks, admitted }: Snapshot, { name, caller, access, depth, isTask, engine }: Invocation);
+    constructor(context: RoomContext, { state, online, alarmAt, tasks, admitted }: Snapshot, { name, caller, access, depth, isTask, isSpectator, engine }: Invocation);
     /** Calls a function with this run as the current one. @template T @param {() => T} action */
     enter<T>(action: () => T): T;
     get caller(): Caller;
@@ -203,7 +214,7 @@ export declare class Run {
     /** @param {readonly SavedTask[]} tasks */
     setTasks(tasks: readonly SavedTask[]): void;
     /** @param {string} user @param {string} code */
-    kick(user: string, code: string): void;
+    kick(user: string, code: string): undefined;
     delete(): void;
     /** Logs a warning, once for each function and topic. @param {string} topic @param {string} text */
     warn(topic: string, text: string): void;

@@ -68,6 +68,10 @@ export type Source = {
      * runs one round of views, and reports its exception
      */
     watch: (showAll: () => void) => void;
+    /**
+     * gets the changes of each flush, after the players
+     */
+    onShown?: (changes: Change[]) => void;
 };
 export type Round = {
     snapshot: Snapshot;

@@ -1,0 +1,153 @@
+import { BEAT_MS, SPECTATE_PATH } from "../../shared/spectating.js";
+import { inSlice } from "./pacing.js";
+import { Round } from "./round.js";
+import { Spectator } from "./spectator.js";
+/** @import { Caller } from "@trunkline/backend" */
+/** @import { Host } from "../host/host.js" */
+/** @import { Snapshot } from "../host/run.js" */
+/** @import { Change } from "../views/publisher.js" */
+/** @import { Slice } from "./pacing.js" */
+
+/** It is half of a node's default limit on a room's open requests, which include posts and server calls. */
+const MAX_SPECTATORS = 2000;
+const MAX_STREAMS_PER_USER = 8;
+/** The node checks a token only when a stream opens, so the client has to open a new one after this time. */
+const MAX_STREAM_MS = 600_000;
+const HEADERS = { "content-type": "text/event-stream", "cache-control": "no-store" };
+
+/** Numbers the heartbeats of all rooms, so that the test kit can wait for one across a crash. */
+let lastBeat = 0;
+
+/** @param {Request} request */
+export const isSpectating = (request) => request.method === "GET" && new URL(request.url).pathname === SPECTATE_PATH;
+
+/**
+ * The spectators of one room. Each has an HTTP event stream and no session, so it cannot join, call or send an input. They get what the
+ * players have been shown, in rounds that run after the players' updates. While a round runs, further changes merge into the next one.
+ */
+export class Audience {
+  #host;
+  /** Oldest first. @type {Set<Spectator>} */
+  #spectators = new Set();
+  /** It is undefined until the players could see that the room exists. @type {Snapshot | undefined} */
+  #snapshot;
+  #tick = 0;
+  #isDeleted = false;
+  /** @type {string[]} */
+  #events = [];
+  #beat = 0;
+  #isDue = false;
+  #isRunning = false;
+  /** @type {NodeJS.Timeout | undefined} */
+  #beatTimer;
+
+  /** @param {Host} host */
+  constructor(host) {
+    this.#host = host;
+    if (host.room.saved && host.record.phase === "present") this.#snapshot = host.snapshot;
+  }
+
+  /** Responds to a user who asks to watch. The next round runs the check. @param {Request} request @param {Caller} caller */
+  open(request, { user, name, info }) {
+    const query = new URL(request.url).searchParams, refused = this.#refusalOf(user, query.get("life"));
+    if (refused) return Response.json({ refused }, { status: 403 });
+
+    // Close the oldest, because a lost connection can leave its stream open for a while.
+    const own = this.#streamsOf(user);
+    if (own.length >= MAX_STREAMS_PER_USER) own[0].refuse("too-many-tabs");
+
+    const viewer = { user, name, info: { ...info, version: query.get("version") ?? "" } };
+    /** @type {Spectator} */
+    const spectator = new Spectator(viewer, { onCaughtUp: () => this.#schedule(), onEnd: () => this.#remove(spectator) });
+    this.#spectators.add(spectator);
+    this.#beatTimer ??= setInterval(() => this.beat(), BEAT_MS).unref();
+    if (!this.#snapshot) this.#host.publish(); // a function can make a room exist without publishing anything
+    this.#schedule();
+    return new Response(spectator.body, { headers: HEADERS });
+  }
+
+  /** Takes the changes that the players have just been sent. @param {Change[]} changes */
+  show(changes) {
+    const { publisher, simulation } = this.#host, { snapshot } = changes[changes.length - 1];
+    if (snapshot.phase === "missing") return;
+    this.#snapshot = snapshot;
+    this.#tick = simulation?.tick ?? 0;
+    this.#isDeleted = publisher.committed.phase === "deleted";
+    if (!this.#spectators.size) return;
+
+    for (const { message, user } of changes.flatMap(({ events = [] }) => events)) {
+      if (user === undefined) this.#events.push(JSON.stringify(message));
+    }
+    this.#schedule();
+  }
+
+  /** @param {string} user @param {string} code */
+  kick(user, code) {
+    for (const spectator of this.#streamsOf(user)) spectator.refuse(code);
+  }
+
+  /** Makes the next round send a heartbeat, and returns its number. That round also repeats a check or a view that depends on the time. */
+  beat() {
+    const now = performance.now();
+    for (const spectator of this.#spectators) {
+      if (now - spectator.openedAt > MAX_STREAM_MS) spectator.close();
+    }
+    lastBeat++;
+    this.#beat = lastBeat;
+    this.#schedule();
+    return lastBeat;
+  }
+
+  /** @param {string} user @param {string | null} life the incarnation that the client has watched so far */
+  #refusalOf(user, life) {
+    const { record, isUsed } = this.#host, exists = isUsed && record.phase === "present";
+    if (!user) return "login-required";
+    if (life && (!exists || life !== record.incarnation)) return "deleted";
+    if (!exists) return "not-found";
+    if (this.#spectators.size >= MAX_SPECTATORS) return "full";
+  }
+
+  /** @param {string} user */
+  #streamsOf(user) {
+    return [...this.#spectators].filter(({ viewer }) => viewer.user === user);
+  }
+
+  /** @param {Spectator} spectator */
+  #remove(spectator) {
+    this.#spectators.delete(spectator);
+    if (this.#spectators.size) return;
+    clearInterval(this.#beatTimer);
+    this.#beatTimer = undefined;
+  }
+
+  #schedule() {
+    this.#isDue = true;
+    if (!this.#isRunning && this.#snapshot) void this.#runRounds();
+  }
+
+  async #runRounds() {
+    this.#isRunning = true;
+    while (this.#isDue && !this.#host.room.signal.aborted) await this.#runRound();
+    this.#isRunning = false;
+  }
+
+  async #runRound() {
+    const snapshot = /** @type {Snapshot} */ (this.#snapshot), waiting = [...this.#spectators];
+    const round = new Round(this.#host, { snapshot, tick: this.#tick, isDeleted: this.#isDeleted, events: this.#events, beat: this.#beat });
+    this.#isDue = false;
+    this.#events = [];
+    this.#beat = 0;
+
+    while (waiting.length && !this.#host.room.signal.aborted) {
+      await inSlice((slice) => this.#host.watchViews(() => updateSome(round, waiting, slice)));
+    }
+  }
+}
+
+/** Updates at least one spectator. After the last, it throws the round's first exception. @param {Round} round @param {Spectator[]} waiting @param {Slice} slice */
+function updateSome(round, waiting, slice) {
+  do {
+    slice.bytes += round.update(/** @type {Spectator} */ (waiting.pop()));
+  } while (waiting.length && !slice.isOver);
+  if (!waiting.length && round.errors.length) throw round.errors[0];
+}
