@@ -243,8 +243,8 @@ export class RoomRequests {
 
     if (payer) fairShare.charge(payer, room);
     const reply = await this.#respond(exchange, caller);
-    if (reply) this.#sendAfterCommit(exchange.prepare(reply));
-    else exchange.prepare(failedReply()).send();
+    if (reply?.needsCommit) this.#sendAfterCommit(exchange.prepare(reply));
+    else exchange.prepare(reply ?? failedReply()).send();
   }
 
   /** @param {Exchange} exchange @param {Uint8Array} client @returns {Task} */

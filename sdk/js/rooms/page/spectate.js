@@ -9,7 +9,7 @@ import { RealtimeConnection } from "./realtime/connection.js";
 /** @import { Down, Reply, Up } from "../shared/protocol.js" */
 /** @import { Connection, Listener } from "./link.js" */
 
-/** Requests a path of a room. `failures` counts the attempts since a stream last worked. @typedef {(path: string, signal: AbortSignal, failures: number) => Promise<Response>} Fetch */
+/** Requests a path of a room. `failures` counts the failed attempts since a stream last worked. @typedef {(path: string, signal: AbortSignal, failures: number) => Promise<Response>} Fetch */
 
 const FIRST_PAUSE_MS = 100, MAX_PAUSE_MS = 5000;
 /** A stream counts as lost after this time without a byte. */
@@ -143,7 +143,7 @@ export class SpectatorStream {
   #retry() {
     const pause = Math.min(FIRST_PAUSE_MS * 2 ** this.#failures, MAX_PAUSE_MS) * (0.5 + Math.random() / 2);
     void this.close();
-    this.#failures++;
+    if (this.#sync) this.#failures++; // after a stream that has worked, the nearest node is still the best
     this.#timer = setTimeout(() => this.#listener.sync(), pause);
     this.#listener.noteConnection(false, undefined);
   }

@@ -3,8 +3,9 @@ import { test } from "node:test";
 import { z } from "zod";
 import { memoryBucket } from "../../backend/testing/backend.js";
 import { smooth, watchRoom } from "../../rooms/page/play.js";
+import { SpectatorStream, fetchFrom } from "../../rooms/page/spectate.js";
 import { RealtimeRoom, Room, call, caller, event, input, isSpectator, kick, refuse, seats, spectators } from "../../rooms/server/rooms.js";
-import { start, when } from "../typed.js";
+import { gatedBucket, start, when } from "../typed.js";
 
 class Cards extends Room {
   seats = seats(2);
@@ -162,6 +163,50 @@ test("spectators come and go without a write to the store", async (t) => {
     await spectator.close();
   }
   assert.equal(writes, before);
+});
+
+test("a spectator does not wait for a commit, and sees nothing uncommitted", async (t) => {
+  const store = gatedBucket(), { ann, spectate } = await startCards(t, { store });
+  const held = store.hold(), saying = ann.say("unsaved");
+  await held;
+
+  const eve = spectate("eve");
+  assert.deepEqual((await eve.joined).log, ["join ann"]);
+  store.open();
+  await saying;
+  assert.deepEqual(eve.state.log, ["join ann", "unsaved"]);
+});
+
+test("a spectator whose stream ends returns to the nearest node, and tries the others only after a failure", async (t) => {
+  const nodes = Object.assign(["http://far", "http://near"], { nearest: Promise.resolve("http://near") }), hosts = [];
+  await new Promise((resolve) => {
+    t.mock.method(globalThis, "fetch", async (url) => {
+      if (hosts.push(new URL(url).host) === 3) resolve(stream.close());
+      return hosts.length === 1 ? new Response('data: {"view":1}\n\n') : new Response("", { status: 503 });
+    });
+    const sync = () => stream.send('{"n":1}');
+    const stream = new SpectatorStream(fetchFrom(nodes, "token", "cards:1"), { sync, receive() {}, noteConnection() {} });
+    sync();
+  });
+  assert.deepEqual(hosts, ["near", "near", "far"]);
+});
+
+test("events for spectators do not pile up while their updates are late", async (t) => {
+  const { game, ann, edit, spectate } = await startCards(t), eve = spectate("eve"), heard = { ann: 0, eve: 0 };
+  await eve.joined;
+  ann.on("said", () => heard.ann++);
+  eve.on("said", () => heard.eve++);
+  const { host } = await game.app.do("cards:1", (room) => room.data);
+  const shout = () => {
+    host.publisher.notify({ events: [{ message: ["said", "x".repeat(40_000)] }] });
+    host.publisher.flush();
+  };
+
+  for (let i = 0; i < 10; i++) shout(); // the first starts a round, and the next two wait for another
+  await edit(() => {});
+  assert.deepEqual(heard, { ann: 10, eve: 3 });
+  await ann.say("x".repeat(100_000));
+  assert.deepEqual(heard, { ann: 11, eve: 4 });
 });
 
 test("a spectator keeps watching through a crash and a move", async (t) => {

@@ -13,6 +13,8 @@ const MAX_SPECTATORS = 2000;
 const MAX_STREAMS_PER_USER = 8;
 /** The node checks a token only when a stream opens, so the client has to open a new one after this time. */
 const MAX_STREAM_MS = 600_000;
+/** Later events are dropped while this many characters wait for a round. Otherwise each slow round would make the next one longer. */
+const MAX_WAITING_EVENTS = 64 << 10;
 const HEADERS = { "content-type": "text/event-stream", "cache-control": "no-store" };
 
 /** Numbers the heartbeats of all rooms, so that the test kit can wait for one across a crash. */
@@ -35,6 +37,7 @@ export class Audience {
   #isDeleted = false;
   /** @type {string[]} */
   #events = [];
+  #eventsSize = 0;
   #beat = 0;
   #isDue = false;
   #isRunning = false;
@@ -75,10 +78,18 @@ export class Audience {
     this.#isDeleted = publisher.committed.phase === "deleted";
     if (!this.#spectators.size) return;
 
-    for (const { message, user } of changes.flatMap(({ events = [] }) => events)) {
-      if (user === undefined) this.#events.push(JSON.stringify(message));
-    }
+    if (this.#eventsSize < MAX_WAITING_EVENTS) this.#keepBroadcasts(changes);
     this.#schedule();
+  }
+
+  /** @param {Change[]} changes */
+  #keepBroadcasts(changes) {
+    for (const { message, user } of changes.flatMap(({ events = [] }) => events)) {
+      if (user !== undefined) continue;
+      const text = JSON.stringify(message);
+      this.#events.push(text);
+      this.#eventsSize += text.length;
+    }
   }
 
   /** @param {string} user @param {string} code */
@@ -136,6 +147,7 @@ export class Audience {
     const round = new Round(this.#host, { snapshot, tick: this.#tick, isDeleted: this.#isDeleted, events: this.#events, beat: this.#beat });
     this.#isDue = false;
     this.#events = [];
+    this.#eventsSize = 0;
     this.#beat = 0;
 
     while (waiting.length && !this.#host.room.signal.aborted) {
