@@ -92,10 +92,7 @@ test("the first room to add an object that is created after startup never gets w
       const enter = ({ state }) => void (state.level = level);
       await first[engine](enter);
       await Promise.allSettled([second[engine]((room) => (enter(room), room.state.level.chat.push("secret"), end()))]);
-
-      // A tick cannot tell its own write from the program's, so the write stays.
-      if (engine === "tick") await assert.rejects(first.tick(enter), /another room has added too/);
-      else for (const room of [first, loadAlone(Game)]) await room.run(enter);
+      for (const room of [first, loadAlone(Game)]) await room[engine](enter);
       assert.deepEqual([first.state.level, second.state.level], [{ chat: [] }, undefined]);
     }
   }

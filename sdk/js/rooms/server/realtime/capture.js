@@ -1,5 +1,5 @@
 import { MAX_DEPTH, checkJSON, isPrimitive, isRecord } from "../../shared/json.js";
-import { isSealed } from "../state/mirror.js";
+import { isSealed } from "../state/twins.js";
 
 /** The objects outside a Mirror that have proved to be deeply frozen JSON, such as a level's map. @type {WeakSet<object>} */
 const immutable = new WeakSet();

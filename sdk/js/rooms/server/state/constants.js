@@ -7,6 +7,7 @@ import { withParts } from "./aliases.js";
 import { liveObjects } from "./live-objects.js";
 import { forEachObject, isShallowEqual, reset, shallowCopy } from "./shallow.js";
 import { Tag } from "./tag.js";
+import { Mutable, disown } from "./twins.js";
 /** @import { Place } from "./seal.js" */
 
 /** Only errors need a path, so it is computed on demand. @typedef {() => string} Path */
@@ -113,8 +114,8 @@ export class ConstantGuard {
     const origin = Tag.of(object) ?? new Origin(object, this.#room);
     if (origin.room === this.#room || this.#shared?.has(origin)) return origin;
     if (origin.room) origin.room = SEVERAL_ROOMS;
-    // An earlier change to an object that is no constant may be the program's own.
-    const mayReset = !origin.room || isShallowEqual(object, origin.content);
+    // An earlier change to an object that is no constant may be the program's own, unless the first room's ticks have been using it.
+    const mayReset = !origin.room || disown(object) || isShallowEqual(object, origin.content);
     this.#shared ??= new Map();
     this.#shared.set(origin, { path, resets: origin.resets, mayReset });
     if (this.#hasEnded) this.#undoSoon();
@@ -156,7 +157,8 @@ export class ConstantGuard {
   undo() {
     for (const [origin, { path, mayReset }] of this.#shared ?? []) {
       if (!mayReset) continue;
-      forEachObject(origin.content, (part) => isConstant(part) && this.note(part, path)); // the function may have removed it, and changed it
+      // The function or the first room may have removed a part, and changed it.
+      forEachObject(origin.content, (part) => (isConstant(part) || Mutable.cellOf(part)) && this.note(part, path));
       if (!reset(origin.object, origin.content)) continue;
       origin.resets++;
       if (!this.#hasThrown) this.#warn(`${path()} is or contains a constant that was changed, and is now reset; ${REMEDY}`);

@@ -7,6 +7,7 @@ import { Added, DraftNode, nodeOf } from "./draft-node.js";
 import { findName, namedKeyError } from "./named-keys.js";
 import { Routes } from "./routes.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
+import { passTwin } from "./twins.js";
 /** @import { Origin } from "./constants.js" */
 /** @import { Draft } from "./draft.js" */
 
@@ -86,6 +87,7 @@ export class Sealer {
     const copy = content === base ? this.#withChildren(node, place) : this.#copy(content, place, node);
     const result = copy === base || content !== base && isShallowEqual(copy, base) ? base : Object.freeze(copy);
     if (place.depth > node.depth) checkDepth(result, place);
+    if (result !== base) passTwin(base, result);
     return place.result = result;
   }
 
