@@ -3,6 +3,7 @@
 import { CloseError, checkOptions } from "./checks.js";
 import { commitlessResponses } from "./requests/reply.js";
 import { fetchFromRoom } from "./requests/room-fetch.js";
+import { runFor } from "./room/blocking.js";
 import { Ticker } from "./room/ticker.js";
 /** @import { Info } from "./tunnel/bodies.js" */
 /** @import { Data } from "./checks.js" */
@@ -135,6 +136,15 @@ export class Room {
   }
 
   /**
+   * Makes the cluster load the room again if this backend crashes, even if no client returns. It lasts until the room is released, costs two
+   * writes to the routing table, and needs the option `store`. Use `keepLoadedUntil` in `load` to keep such a room while it finishes its work.
+   */
+  wakeAfterCrash() {
+    if (!this.#state.stored) throw new Error("wake after crash: the backend has no store; set the option store");
+    this.#state.reminder.require();
+  }
+
+  /**
    * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
    * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
    *
@@ -197,6 +207,16 @@ export class Room {
    */
   track(name, action, isRefusal) {
     return this.#state.failures.functions.track(name, action, isRefusal);
+  }
+
+  /**
+   * Runs a synchronous function for a session, such as a player's queued input in a tick, and returns its result. If it blocks the backend
+   * beyond `functionTimeout`, the cluster locks the session's user out of the room, instead of quarantining the room.
+   * @template T @param {Session} session @param {() => T} action
+   * @returns {T}
+   */
+  runFor(session, action) {
+    return runFor(session, action);
   }
 
   /**

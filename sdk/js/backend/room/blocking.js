@@ -10,6 +10,7 @@ import { TRACE, TRACE_BLOCKING, TRACE_BLOCKING_CALL } from "../tunnel/bodies.js"
 import { currentContext } from "./rejections.js";
 import { cleanName } from "./tracked.js";
 import { CAN_SAMPLE, watchdog } from "./watchdog.js";
+/** @import { Session } from "../api.js" */
 /** @import { Log } from "../backend.js" */
 /** @import { Handler } from "../handlers.js" */
 /** @import { RoomState } from "./room.js" */
@@ -30,6 +31,20 @@ const REPORT_MS = 1500;
 const SAMPLER_FRAMES = /^[^]*?\n {4}at <anonymous>:1:\d+$/m;
 const FRAME_OUTSIDE_NODE = /^ {4}at (?!.*\bnode:)/m;
 const STACK_FRAMES = 25;
+
+/** The session of the `room.runFor` that is on the stack. @type {Session | undefined} */
+let actingFor;
+
+/** @template T @param {Session} session @param {() => T} action */
+export function runFor(session, action) {
+  const outer = actingFor;
+  actingFor = session;
+  try {
+    return action();
+  } finally {
+    actingFor = outer;
+  }
+}
 
 /**
  * Returns the limit for the option `functionTimeout`, or undefined if that is off or this runtime cannot enforce it.
@@ -53,7 +68,7 @@ export class BlockingLimit {
   #times = new Map();
   /** @type {Source} */
   #last = {};
-  /** @type {{ origin: Origin, culprit: string } | undefined} */
+  /** @type {{ origin: Origin, user?: string, culprit: string } | undefined} */
   #reported;
 
   /** @param {number} timeout @param {Log} log */
@@ -80,8 +95,9 @@ export class BlockingLimit {
     time.longest = Math.max(time.longest, ms); // this gap is not counted, because it may be a garbage collection
     const left = Math.max(this.#limit - (time.total - time.longest), 0), blame = origin && new Blame(origin, name);
 
-    if (blame && time.total >= REPORT_MS && origin !== this.#reported?.origin) {
-      this.#reported = { origin, culprit: String(blame) };
+    const isReported = origin === this.#reported?.origin && blame?.user === this.#reported?.user;
+    if (blame && time.total >= REPORT_MS && !isReported) {
+      this.#reported = { origin, user: blame.user, culprit: String(blame) };
       origin.room.uplink.tunnel.reportBlocking(blame.encode(left));
     }
     if (left) return false;
@@ -116,6 +132,7 @@ const outermost = (origin) => origin.parent && isRunning(origin.parent) ? outerm
 
 /** What the log and the node are told about blocking code. */
 class Blame {
+  user = actingFor?.user;
   #origin;
   #name;
   #isRunning;
@@ -136,13 +153,15 @@ class Blame {
 
   /**
    * Encodes the frames for the node. Code that runs after its handler, such as a view, is reported as `room.do`, because skipping the
-   * handler's input would not keep it from running again.
+   * handler's input would not keep it from running again. Code that runs for a session is reported as its `join`, which locks the user
+   * out, because the client would send the cause again.
    * @param {number} left the milliseconds until the process ends
    */
   encode(left) {
     const { room, handler, input: { sender, index } = {} } = this.#origin;
     const frame = { type: TRACE, room: room.id, epoch: room.epoch }, code = this.#isRunning && handlerNumber(handler);
-    const call = code ? { code, index, ...sender && splitSessionKey(sender) } : { code: handlerNumber("do") };
+    const ownCall = code ? { code, index, ...sender && splitSessionKey(sender) } : { code: handlerNumber("do") };
+    const call = this.user === undefined ? ownCall : { code: handlerNumber("join"), user: Buffer.from(this.user) };
     return Buffer.concat([
       encode({ ...frame, size: TRACE_BLOCKING_CALL, ...call }),
       encode({ ...frame, size: TRACE_BLOCKING, code: Number(this.isGuess), index: Math.ceil(left), user: Buffer.from(this.#name) }),

@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { memoryBucket } from "../../backend/testing/backend.js";
-import { Room, call, isDryRun, task } from "../../rooms/server/rooms.js";
+import { RealtimeRoom, Room, call, input, isDryRun, task } from "../../rooms/server/rooms.js";
 import { note, serveInFleet } from "./typed-process.js";
 
 const { TUNNEL, USES_TLS, TIMEOUT = "5000" } = process.env;
@@ -77,6 +77,21 @@ class Arena extends Room {
   }
 }
 
+class Rink extends RealtimeRoom {
+  state = { ticks: 0, isStuck: false };
+  view() { return this.state.ticks; }
+  loop = input(() => spin());
+  thinkAndBreak = input(() => {
+    spin(2500);
+    this.state.isStuck = true;
+  });
+
+  tick() {
+    this.state.ticks++;
+    if (this.state.isStuck) spin();
+  }
+}
+
 const chat = {
   save: () => "",
   async message(room, session, message) {
@@ -92,4 +107,4 @@ const chat = {
 const tls = { ciphers: "PSK+HIGH", pskCallback: () => ({ psk: Buffer.alloc(32), identity: "test" }), checkServerIdentity() {} };
 const network = TUNNEL && { nodes: TUNNEL, fixedNodes: true, plain: !USES_TLS, tls };
 const store = process.permission && memoryBucket(); // the permission model forbids fsync
-await serveInFleet({ table: Table, arena: Arena, chat }, { functionTimeout: TIMEOUT === "default" ? undefined : Number(TIMEOUT), store, ...network });
+await serveInFleet({ table: Table, arena: Arena, rink: Rink, chat }, { functionTimeout: TIMEOUT === "default" ? undefined : Number(TIMEOUT), store, ...network });

@@ -12,7 +12,7 @@ import tls from "node:tls";
 import WebSocket from "ws";
 import { issueToken } from "../../backend/backend.js";
 import { connect as connectPlain } from "../../client/client.js";
-import { connect } from "../../rooms/page/client.js";
+import { connect } from "../../rooms/page/play.js";
 import { LONG_GRACE, startNode, startServingNode, until } from "../node.js";
 import { Fleet } from "./typed-fleet.js";
 
@@ -172,6 +172,29 @@ describe("an endless loop costs one backend", { concurrency: 3 }, () => {
     const { action, function: name } = await game.crashOf("arena:1");
     assert.deepEqual([action, name], ["quarantined", "arena.tick"]);
     await checkOnePause(game);
+  });
+
+  test("in an input, whose sender is locked out in every tab while the others play on", async (t) => {
+    const game = await startGame(t), [ann, bob] = [(await game.as("ann")).rink("1"), (await game.as("bob")).rink("1")];
+    await Promise.all([ann.joined, bob.joined]);
+    await bob.loop();
+    await until(() => bob.status === "closed");
+    assert.match(bob.error.message, /has blocked the backend/);
+    await assert.rejects((await game.as("bob")).rink("1").joined, /has blocked the backend/);
+
+    const ticks = ann.state;
+    await until(() => ann.state > ticks + 10);
+    const { action, function: name } = await game.crashOf("rink:1");
+    assert.deepEqual([action, name], ["user_refused", "rink.loop"]);
+    await checkOnePause(game);
+  });
+
+  test("in a tick after a slow input, whose sender is not blamed", async (t) => {
+    const game = await startGame(t), rink = (await game.as("ann")).rink("1");
+    await rink.joined;
+    await rink.thinkAndBreak();
+    const { action, function: name } = await game.crashOf("rink:1");
+    assert.deepEqual([action, name], ["quarantined", "rink.tick"]);
   });
 
   test("in a task, which fails while its room keeps running", async (t) => {

@@ -1,24 +1,16 @@
 import { CloseError } from "@trunkline/backend";
-import { Refusal } from "../../shared/errors.js";
 import { REFUSED } from "../../shared/protocol.js";
 import { Reader, Writer } from "../../shared/realtime/bytes.js";
 import { MAX_PACKET, readPacketHeader } from "../../shared/realtime/protocol.js";
-import { callerOf, currentRun } from "../host/run.js";
-import { isThenable } from "../host/timeout.js";
-import { validate } from "../calls/validate.js";
 import { Mirror } from "../state/mirror.js";
 import { onlineSetOf } from "../views/events.js";
 import { FrameStream } from "./frame-stream.js";
+import { InputRunner, synchronous } from "./input-runner.js";
 import { Inputs } from "./inputs.js";
 import { PacketBudget } from "./packet-budget.js";
 /** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "../host/host.js" */
-/** @import { Run } from "../host/run.js" */
-/** @import { Input } from "../realtime-room.js" */
-/** @import { QueuedInput } from "./inputs.js" */
 /** @import { RealtimeSettings } from "./settings.js" */
-
-/** One input of one user. `json` has all of that user's inputs for the tick. @typedef {{ name: string, input: Input<unknown>, json: string, session: Session }} Use */
 
 /** A room reports at most one slow tick in this time. */
 const OVERRUN_REPORT_MS = 10_000;
@@ -29,6 +21,7 @@ export class Simulation {
   tick = 0;
   #host;
   #mirror = new Mirror();
+  #runner;
   /** @type {WeakMap<Session, { stream: FrameStream, budget: PacketBudget }>} */
   #clients = new WeakMap();
   /** The deltas that lead to the view that was encoded last, by their base. Users who share a view often share a base. */
@@ -39,6 +32,7 @@ export class Simulation {
   /** @param {Host} host @param {RealtimeSettings} settings */
   constructor(host, settings) {
     this.#host = host;
+    this.#runner = new InputRunner(host, this.#mirror);
     this.settings = settings;
     this.inputs = new Inputs(settings, host.record.appliedInputs ?? []);
   }
@@ -86,72 +80,16 @@ export class Simulation {
   /** Throws the exception of `tick`, and reports those of inputs. */
   async step() {
     const host = this.#host, { object } = host.instance, start = performance.now();
+    if (!this.tick && object.tick && !host.isCopy) host.room.wakeAfterCrash(); // its players may leave on seeing a result that is not committed yet
     try {
-      await this.#applyAll(this.#usesOf(this.inputs.take(onlineSetOf(host.record.online))));
-      const action = () => synchronous(object.tick?.(this.settings.tickEvery));
+      await this.#runner.apply(this.inputs.take(onlineSetOf(host.record.online)));
+      const action = () => synchronous(object.tick?.(this.settings.tickEvery), this.#mirror);
       if (object.tick) await host.runIfPresent({ name: "tick", action, engine: this.#mirror, isCheckpointed: true, lacksCaller: true });
     } finally {
       this.tick++;
       this.#deltas.byBase.clear();
       host.publisher.showTick();
       this.#checkDuration(performance.now() - start);
-    }
-  }
-
-  /** @param {QueuedInput[]} due @returns {Use[]} */
-  #usesOf(due) {
-    const { inputs } = this.#host.instance, uses = [];
-    for (const { names, json, session } of due) {
-      for (const name of names) {
-        const input = inputs.get(name);
-        if (input) uses.push({ name, input, json, session });
-      }
-    }
-    return uses;
-  }
-
-  /** Inputs share one comparison of the state. If one fails, those before it run again. @param {Use[]} uses @returns {Promise<void>} */
-  async #applyAll(uses) {
-    const host = this.#host, online = uses.filter(({ session }) => host.record.online.includes(session.user));
-    if (!online.length) return;
-    const [{ name, session }] = online;
-    let passed = 0;
-    const action = () => {
-      const run = /** @type {Run} */ (currentRun());
-      for (const use of online) {
-        const result = use.name === name ? this.#run(use, run) : host.room.track(`${host.kind.name}.${use.name}`, () => this.#run(use, run));
-        if (result instanceof Refusal) return result;
-        passed++;
-      }
-    };
-
-    try {
-      const { refused } = await host.runIfPresent({ name, action, caller: callerOf(session), engine: this.#mirror, isCheckpointed: true });
-      if (!refused || online.length === 1 || host.record.phase !== "present") return;
-      for (const part of [online.slice(0, passed), online.slice(passed + 1)]) await this.#applyAll(part);
-    } catch (error) {
-      if (online.length === 1) return host.report(error);
-      const suspect = passed < online.length ? passed : online.length >> 1; // an invalid state does not show who wrote it
-      for (const part of [online.slice(0, suspect), [online[suspect]], online.slice(suspect + 1)]) await this.#applyAll(part);
-    }
-  }
-
-  /** @param {Use} use @param {Run} run */
-  #run({ name, input, json, session }, run) {
-    if (run.isDeleting || run.kicks.some(({ user }) => user === session.user)) return undefined;
-    run.actAs(callerOf(session));
-    let value;
-    try {
-      value = input.schema && synchronous(validate(input.schema, JSON.parse(json)[name]));
-    } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
-      return this.#host.context.warn(name, "invalid", `dropped an invalid value: ${error.message}`);
-    }
-    try {
-      return synchronous(input.apply(value));
-    } catch (error) {
-      if (error instanceof Refusal) return error;
-      throw error;
     }
   }
 
@@ -163,11 +101,4 @@ export class Simulation {
     const text = `took ${Math.ceil(duration)} ms with its inputs and views, which exceeds its interval of ${Math.round(tickEvery)} ms`;
     settings.reporter.note({ room: room.name, function: `${kind.name}.tick`, user: undefined }, text);
   }
-}
-
-/** @template T @param {T} result */
-function synchronous(result) {
-  if (!isThenable(result)) return result;
-  Promise.resolve(result).catch(() => {});
-  throw new TypeError("a real-time room's ticks, inputs and their schemas must be synchronous; start a task for slow work");
 }

@@ -1,0 +1,129 @@
+// Applies a tick's inputs. They share one comparison of the state, so a failure makes the others run again. An input that has failed
+// recently therefore runs apart from the rest.
+
+import { Refusal } from "../../shared/errors.js";
+import { validate } from "../calls/validate.js";
+import { callerOf, currentRun } from "../host/run.js";
+import { isThenable } from "../host/timeout.js";
+/** @import { Session } from "@trunkline/backend" */
+/** @import { Host } from "../host/host.js" */
+/** @import { Run } from "../host/run.js" */
+/** @import { Input } from "../realtime-room.js" */
+/** @import { Mirror } from "../state/mirror.js" */
+/** @import { QueuedInput } from "./inputs.js" */
+
+/** One input of one user. `json` has all of that user's inputs for the tick. @typedef {{ name: string, input: Input<unknown>, json: string, session: Session }} Use */
+
+/** For this many runs after a failure, a session's input of that name stays out of the main batch. */
+const SUSPECT_RUNS = 100;
+
+export class InputRunner {
+  #host;
+  #mirror;
+  /** How often each input has run since it last failed, by session and name. @type {WeakMap<Session, Map<string, number>>} */
+  #runsSinceFailure = new WeakMap();
+
+  /** @param {Host} host @param {Mirror} mirror */
+  constructor(host, mirror) {
+    this.#host = host;
+    this.#mirror = mirror;
+  }
+
+  /** Reports the inputs' exceptions instead of throwing them. @param {QueuedInput[]} due */
+  async apply(due) {
+    for (const batch of this.#batchesOf(due)) await this.#applyAll(batch);
+  }
+
+  /**
+   * The first batch has all inputs but the suspects, and those that follow a suspect in their session. Of these, one whose last run has
+   * failed is a batch of its own.
+   * @param {QueuedInput[]} due
+   */
+  #batchesOf(due) {
+    const { inputs } = this.#host.instance;
+    /** @type {Use[][]} */
+    const batches = [[], []];
+    /** @type {Session[]} */
+    const deferred = [];
+    for (const { names, json, session } of due) {
+      const history = this.#runsSinceFailure.get(session);
+      for (const name of names) {
+        const input = inputs.get(name);
+        if (!input) continue;
+        const use = { name, input, json, session }, runs = history?.get(name) ?? SUSPECT_RUNS;
+        if (runs < SUSPECT_RUNS) {
+          history?.set(name, runs + 1);
+          deferred.push(session);
+        }
+        if (runs === 0) batches.push([use], []);
+        else batches[deferred.includes(session) ? batches.length - 1 : 0].push(use);
+      }
+    }
+    return batches.filter((batch) => batch.length);
+  }
+
+  /** If one input fails, those before it run again. @param {Use[]} uses @returns {Promise<void>} */
+  async #applyAll(uses) {
+    const host = this.#host, online = uses.filter(({ session }) => host.record.online.includes(session.user));
+    if (!online.length) return;
+    const [{ name, session }] = online;
+    let passed = 0;
+    const action = () => {
+      const run = /** @type {Run} */ (currentRun());
+      for (const use of online) {
+        const apply = () => host.room.runFor(use.session, () => this.#run(use, run));
+        const result = use.name === name ? apply() : host.room.track(`${host.kind.name}.${use.name}`, apply);
+        if (result instanceof Refusal) return result;
+        passed++;
+      }
+    };
+
+    try {
+      const { refused } = await host.runIfPresent({ name, action, caller: callerOf(session), engine: this.#mirror, isCheckpointed: true });
+      if (!refused || host.record.phase !== "present") return;
+      this.#noteFailure(online[passed]);
+      for (const part of [online.slice(0, passed), online.slice(passed + 1)]) await this.#applyAll(part);
+    } catch (error) {
+      if (online.length === 1 || !passed) { // the error names the first input
+        this.#noteFailure(online[0]);
+        host.report(error);
+        return this.#applyAll(online.slice(1));
+      }
+      const suspect = passed < online.length ? passed : online.length >> 1; // an invalid state does not show who wrote it
+      for (const part of [online.slice(0, suspect), [online[suspect]], online.slice(suspect + 1)]) await this.#applyAll(part);
+    }
+  }
+
+  /** @param {Use} use */
+  #noteFailure({ session, name }) {
+    const history = this.#runsSinceFailure.get(session) ?? new Map();
+    history.set(name, 0);
+    this.#runsSinceFailure.set(session, history);
+  }
+
+  /** @param {Use} use @param {Run} run */
+  #run({ name, input, json, session }, run) {
+    if (run.isDeleting || run.kicks.some(({ user }) => user === session.user)) return undefined;
+    run.actAs(callerOf(session));
+    let value;
+    try {
+      value = input.schema && synchronous(validate(input.schema, JSON.parse(json)[name]), this.#mirror);
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      return this.#host.context.warn(name, "invalid", `dropped an invalid value: ${error.message}`);
+    }
+    try {
+      return synchronous(input.apply(value), this.#mirror);
+    } catch (error) {
+      if (error instanceof Refusal) return error;
+      throw error;
+    }
+  }
+}
+
+/** Returns the result of a function that runs on the mirror, and throws if it is a promise. @template T @param {T} result @param {Mirror} mirror */
+export function synchronous(result, mirror) {
+  if (!isThenable(result)) return result;
+  mirror.undoLateWrites(result);
+  throw new TypeError("a real-time room's ticks, inputs and their schemas must be synchronous; start a task for slow work");
+}
