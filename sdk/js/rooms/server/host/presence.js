@@ -16,6 +16,14 @@ export class Presence {
   #waiting = new Map();
   /** The users who were online at the load and may still reconnect. */
   #absent;
+  /**
+   * The users of a real-time room's last backend, until `rejoinWait` has passed. A crash may have undone ticks that they have seen, such as
+   * the end of the match. So they stay online, and the room ticks, even if they leave.
+   * @type {readonly string[]}
+   */
+  #held = [];
+  /** Lets the room be released again, if it was loaded without anyone asking for it. */
+  #stopWaiting = () => {};
   /** The kicked users whose `leave` has yet to run. @type {string[]} */
   #leaving = [];
   /** The code with which each kicked session is about to be closed. @type {WeakMap<Session, string>} */
@@ -25,7 +33,11 @@ export class Presence {
   constructor(host, rejoinWait) {
     this.#host = host;
     this.#absent = new Set(host.record.online);
-    if (this.#absent.size && !host.isCopy) setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
+    if (!this.#absent.size || host.isCopy) return;
+    setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
+    if (!host.kind.realtime || !host.instance.object.tick) return;
+    this.#held = host.record.online;
+    host.room.keepLoadedUntil(new Promise((resolve) => this.#stopWaiting = () => resolve(undefined)));
   }
 
   /**
@@ -42,6 +54,7 @@ export class Presence {
     const kicked = this.#host.simulation && this.#host.room.sessions.find((other) => other.user === user && this.#kicked.has(other));
     if (kicked) throw new CloseError(REFUSED, this.#kicked.get(kicked));
     this.#absent.delete(user);
+    this.#stopWaiting(); // a room that has had a session stays for `releaseAfter`
     if (record.online.includes(user)) return;
     if (record.phase === "deleted") throw new CloseError(TRY_LATER, "The room is being deleted");
     if (record.phase === "missing") return this.#awaitCreate(session);
@@ -109,9 +122,9 @@ export class Presence {
   }
 
   #dropAbsent() {
-    for (const user of this.#absent) {
-      void this.#host.room.do(() => this.#depart(user).finally(() => this.#absent.delete(user)));
-    }
+    this.#held = [];
+    const departures = [...this.#absent].map((user) => this.#host.room.do(() => this.#depart(user).finally(() => this.#absent.delete(user))));
+    void Promise.all(departures).then(this.#stopWaiting);
   }
 
   /**
@@ -122,6 +135,7 @@ export class Presence {
   async #depart(user) {
     const { record, room } = this.#host;
     if (!record.online.includes(user) || room.sessions.some((session) => session.user === user && !this.#kicked.has(session))) return;
+    if (this.#held.includes(user) && record.phase === "present") return void this.#absent.add(user);
 
     record.online = Object.freeze(record.online.filter((other) => other !== user));
     if (record.phase === "deleted" && !record.online.length) return room.delete();
