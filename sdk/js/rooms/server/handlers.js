@@ -165,6 +165,7 @@ function load(kind, room, settings) {
     settings.reporter.warn(kind.name, "shape", `room ${JSON.stringify(room.name)} lacks ${missing}, and was saved without a record of its ` +
       "nested fields; unless the game has deleted that field, raise the class's version and add it in migrate");
   }
+  if (host.isCopy) room.signal.addEventListener("abort", () => void host.unload()); // a dry run that times out skips `release`
   room.skipCommitWhen((_, data) => data[0] === PACKET || needsNoCommit(host, data));
   host.tasks.resume();
   if (!kind.tickEvery) return;

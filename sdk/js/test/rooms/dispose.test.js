@@ -69,3 +69,11 @@ test("a hook that throws stops the backend's start, or is reported if only a loa
   assert.deepEqual(reports, [["a bug", "rink[Symbol.dispose]"]]);
   assert.match(warnings.join(), /rink\[Symbol\.dispose\]: it threw .*a bug/);
 });
+
+test("a copy is disposed when its dry run is abandoned, which skips the release handler", () => {
+  const { Rink, openIDs } = tracked(), { rink } = handlersOf({ rink: Rink }).kinds, lifetime = new AbortController();
+  rink.load({ name: "rink:1", epoch: 0n, signal: lifetime.signal, alarm: null, track: (_, action) => action(), storeWhen() {}, skipCommitWhen() {} });
+  assert.deepEqual(openIDs(), ["1"]);
+  lifetime.abort();
+  assert.deepEqual(openIDs(), []);
+});

@@ -175,6 +175,7 @@ export class Host {
 
   /** Lets the room's object free its resources. It never rejects, so that it cannot hide the error of a failed load. */
   async unload() {
+    if (this.#isUnloaded) return;
     const { reporter } = this.settings, source = `${this.kind.name}[Symbol.dispose]`;
     this.#isUnloaded = true;
     try {
