@@ -27,6 +27,8 @@ import { INTERNAL, JOIN_FAILED, MAX_CALL, REFUSED, TRY_LATER, WINDOW } from "../
  */
 
 const CLOSE_MS = 5000;
+/** Stands for the number of a sync that awaits the first connection. */
+const UNSENT = -1;
 /** The bytes of MAX_CALL that are reserved for a message's fields other than its call and input. */
 const ENVELOPE = 240;
 /** A page confirms its replies with its next call, when it closes, or after IDLE_MS. It confirms a message over LARGE_MESSAGE immediately. */
@@ -114,7 +116,8 @@ export class Link {
 
   /** Asks the room for the whole view and the stored replies, and ignores patches until they come. Call it when messages may be missing. */
   sync() {
-    this.#awaitedSync = this.#sendNumbered();
+    // A session delivers its queued messages before it closes, so an early sync would join a room that the page has closed.
+    this.#awaitedSync = this.#connection?.status === "connecting" ? UNSENT : this.#sendNumbered();
   }
 
   /** @param {string | Uint8Array} text a message of the room, which converts to a string @param {Down} [message] */
@@ -156,6 +159,7 @@ export class Link {
       this.#joinFailed = true;
       this.sync(); // so that even a quiet room sends a message once it works
     }
+    if (isConnected && this.#awaitedSync === UNSENT) this.sync();
     this.#isConnected = isConnected;
     this.#sessionWaiting = waiting;
     this.#update({});

@@ -10,7 +10,7 @@ import { DryRun, checkDryRunOption } from "./host/dry-run.js";
 import { Host, isCopy } from "./host/host.js";
 import { inspect, isInspection } from "./host/inspector.js";
 import { Kind } from "./host/kind.js";
-import { matchmakerFor } from "./matching/matchmaker.js";
+import { matchmakerHandlers } from "./matching/matchmaker.js";
 import { receiveFailure, receivePost } from "./host/posts.js";
 import { RecentErrors } from "./host/recent-errors.js";
 import { Reporter } from "./host/reporter.js";
@@ -73,17 +73,17 @@ export function handlersOf(rooms, options = {}) {
   const reporter = new Reporter(log, onError, inspect ? new RecentErrors() : undefined);
   const settings = { rejoinWait, functionTimeout, dryRun: [...dryRun], inspect, reporter, log, maxMessage: options.maxMessage };
   const kinds = [...names].map(([Class, name]) => new Kind(name, Class, names));
-  const matchmakers = kinds.filter(({ seats }) => seats).map((kind) => matchmakerKindOf(kind, rooms));
-  const typed = [...kinds, ...matchmakers].map((kind) => [kind.name, handlersOfKind(kind, settings)]);
-  return { kinds: { ...rooms, ...Object.fromEntries(typed) } };
+  const typed = kinds.map((kind) => [kind.name, handlersOfKind(kind, settings)]);
+  const matchmakers = kinds.filter(({ isMatched }) => isMatched).map((kind) => [matchmakerNameOf(kind, rooms), matchmakerHandlers(kind)]);
+  return { kinds: { ...rooms, ...Object.fromEntries([...typed, ...matchmakers]) } };
 }
 
 /** @param {Kind} kind @param {Rooms} rooms */
-function matchmakerKindOf({ name, seats, version, clients }, rooms) {
+function matchmakerNameOf({ name }, rooms) {
   const own = matchmakerOf(name);
   if (name.length > MAX_SEATED_KIND) throw new RangeError(`the name of the kind ${name} is too long for quick match; use up to ${MAX_SEATED_KIND} characters`);
   if (Object.hasOwn(rooms, own)) throw new TypeError(`quick match for ${name} needs the kind ${own}; rename yours`);
-  return new Kind(own, matchmakerFor(seats, version, clients.oldest), new Map());
+  return own;
 }
 
 /** Returns the options that are left for @trunkline/backend. @template {TypedOptions} Given @param {Given} options @returns {Omit<Given, keyof TypedOptions>} */
@@ -108,9 +108,11 @@ function handlersOfKind(kind, settings) {
     release: ({ data }) => void data.host.unload(),
     dryRun: ({ data }) => new DryRun(data.host).run(settings.dryRun.includes("join")),
     save: ({ data }) => save(data.host),
-    join: ({ data }, session) => data.host.presence.join(session),
-    leave: ({ data }, session) => data.host.presence.leave(session),
+    join: ({ data }, session) => (data.host.seating ?? data.host.presence).join(session),
+    leave: ({ data }, session) => data.host.presence.leave(session).finally(() => data.host.seating?.noteConnection()),
+    ...kind.isMatched && { disconnect: ({ data }) => data.host.seating?.noteConnection() },
     reconnect({ data }, session) {
+      data.host.seating?.noteConnection();
       data.host.presence.noteActivity(session);
       data.host.publisher.refresh(session);
     },
@@ -150,6 +152,7 @@ async function respond(host, request, caller) {
   if (host.audience && isSpectating(request)) return host.room.skipCommitFor(host.audience.open(request, caller));
   if (!caller.server) return new Response("only the app's rooms and servers can ask a typed room", { status: 403 });
   if (isInspection(request)) return inspect(host, request);
+  if (host.seating?.isAnnouncement(request)) return host.seating.receiveAnnouncement(request);
   return isServerCall(request) ? receiveServerCall(host, request) : answer(host, request);
 }
 

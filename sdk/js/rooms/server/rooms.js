@@ -2,7 +2,7 @@
 //
 // A Kind reads a class. Each loaded room has a Host, which runs the class's functions. Each function gets a Run, which collects its
 // changes. The Host applies them if the function succeeds, and its Publisher shows them to the pages. In a real-time room, a Simulation
-// runs the inputs and ticks. A kind with seats also gets a matchmaker, which is a typed room of its own.
+// runs the inputs and ticks. A kind with seats also gets a matchmaker, which is a hidden kind of its own.
 
 export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
@@ -23,6 +23,7 @@ export { task } from "./task.js";
 /** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
+/** @typedef {import("./seats.js").SeatOptions} SeatOptions */
 /** @typedef {import("./seats.js").Seats} Seats */
 /** @typedef {import("./spectators.js").Spectators} Spectators */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */

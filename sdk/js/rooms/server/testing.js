@@ -8,7 +8,6 @@ import { withAnyName } from "../page/game.js";
 import { withMatch } from "../page/match.js";
 import { RealtimeConnection } from "../page/realtime/connection.js";
 import { gameWithSpectators } from "../page/spectate.js";
-import { matchmakerOf } from "../shared/matching.js";
 import { TRY_LATER, nameOf } from "../shared/protocol.js";
 import { connectServer } from "./server-client.js";
 import { handlersOf, withoutTypedOptions } from "./handlers.js";
@@ -26,6 +25,8 @@ import { TestTasks } from "./testing-tasks.js";
 /** The default timeout of a step. It exceeds the time for which a page waits in a missing room. */
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 10;
+/** How long a search may wait for a better room. Tests do not sit out the default wait for other regions. */
+const PATIENCE_MS = 5000;
 /** The close code for a failure of the backend. */
 const FAILED = 1011;
 
@@ -202,7 +203,7 @@ export class TestGame {
         return new RealtimeConnection(link, (listener) => new KitConnection(join, listener), { isStepped: true });
       },
       call: (link, name, input) => RealtimeConnection.of(link)?.isInput(name) ? link.call(name, input) : this.#finish(`the call ${name}`, link.call(name, input)),
-    }, (room, listener) => this.#spectators.open(room, user, listener)), (joining) => this.#finish("a match", joining));
+    }, (room, listener) => this.#spectators.open(room, user, listener)), { patience: PATIENCE_MS, track: (search) => this.#finish("a match", this.#awaitReports().then(search)) });
   }
 
   /**
@@ -211,13 +212,16 @@ export class TestGame {
    * @returns {{ target: string, method: string, args: any[], region: string }[]}
    */
   get posts() {
-    const matchmakers = Object.keys(this.#release.rooms).map(matchmakerOf).filter((kind) => !Object.hasOwn(this.#release.rooms, kind));
-    return this.app.posts.filter(({ target }) => !matchmakers.includes(target.split(":")[0])).map(({ target, data, region }) => ({ target, ...describePost(data), region }));
+    return this.app.posts.map(({ target, data, region }) => ({ target, ...describePost(data), region }));
   }
 
-  /** Waits until all posts have arrived, including those that they cause. */
+  /** Waits until all posts have arrived, including those that they cause, and quick match knows each room's seats. */
   async awaitPosts() {
-    await this.#finish("the posts", this.app.awaitPosts());
+    await this.#finish("the posts", this.app.awaitPosts().then(() => this.#awaitReports()));
+  }
+
+  async #awaitReports() {
+    await Promise.all([...this.#release.hosts.values()].map(({ seating }) => seating?.reports?.sent));
   }
 
   /**

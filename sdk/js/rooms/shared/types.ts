@@ -179,13 +179,25 @@ export type Game<Rooms> = { readonly [Kind in keyof Rooms as Rooms[Kind] extends
   close(): Promise<void>;
 };
 
-/** The entry point of a kind that has `seats`. */
+/** The options of `match`. */
+export interface MatchOptions {
+  /** Only players with the same key, such as a game mode, meet. It has up to 20 letters, digits, hyphens and underscores. */
+  key?: string;
+  /** The IDs of the users who must land in one room. Each of them searches with the same key and list. */
+  party?: readonly string[];
+  /** Cancels the search, which then rejects with the signal's reason. */
+  signal?: AbortSignal;
+}
+
+/** The entry point of a kind that has `seats` and no `create`. */
 export interface MatchEntrance<R> extends Entrance<R> {
   /**
-   * Joins the fullest open room in the player's region, or a new one, and resolves with its handle. Only players with the same key, such as
-   * a game mode, meet. A key has up to 20 letters, digits, hyphens and underscores.
+   * Joins the fullest open room in the player's region, or a new one, and resolves with its handle. Pass a key, or the options. After
+   * 30 seconds without a seat, it rejects with an error named "TimeoutError".
    */
-  match(key?: string): Promise<Handle<R>>;
+  match(options?: string | MatchOptions): Promise<Handle<R>>;
+  /** Opens a private room, and resolves with its handle. Friends join it by its `id`, which never opens another room. */
+  invite(options?: string | Omit<MatchOptions, "party">): Promise<Handle<R>>;
 }
 
 /** A room as its spectators can use it: with its view and events, and without its calls and inputs. */
@@ -198,10 +210,11 @@ export interface SpectatorEntrance<R> {
 }
 
 type Has<R, Member> = { [Name in keyof R]-?: R[Name] extends Member ? 0 extends 1 & R[Name] ? never : true : never }[keyof R];
+type IsMatched<R> = R extends { create(...args: any[]): unknown } ? never : Has<R, Seats>;
 
-/** A `Game` from @trunkline/rooms/play, in which the kinds with `seats` have `match`, and those with `spectators` have `spectate`. */
+/** A `Game` from @trunkline/rooms/play, in which the kinds with `seats` have `match` and `invite`, and those with `spectators` have `spectate`. */
 export type PlayableGame<Rooms> = Game<Rooms> & {
-  readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? true extends Has<Instance<Rooms[Kind]>, Seats> ? Kind : never : never]:
+  readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? true extends IsMatched<Instance<Rooms[Kind]>> ? Kind : never : never]:
     MatchEntrance<Instance<Rooms[Kind]>>;
 } & {
   readonly [Kind in keyof Rooms as Rooms[Kind] extends RoomClass<any> ? true extends Has<Instance<Rooms[Kind]>, Spectators> ? Kind : never : never]:

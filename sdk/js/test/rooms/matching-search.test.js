@@ -4,34 +4,57 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gameOf } from "../../rooms/page/game.js";
 import { withMatch } from "../../rooms/page/match.js";
+import { until } from "../clock.js";
+import { pass } from "../realtime.js";
 
 const deleted = (link) => link.end(1000, "Room deleted");
-const shows = (view) => (link, { n }) => link.receive(JSON.stringify({ sync: n, view }));
+const room = (link, { n }) => link.receive(JSON.stringify({ sync: n, life: "a", view: {} }));
+const slowRoom = (link, message) => setTimeout(() => room(link, message), 2000);
+/** Responds to each `find` with the next ID, as a matchmaker of 0.8.0 may. */
+const offers = (...ids) => (link, { n, call }) => call ? link.receive(JSON.stringify({ replies: [{ n, value: ids.shift() }] })) : room(link, { n });
 
-/** Each session responds to its first message with the next step of the script. */
+/** Each session responds to its messages with the next step of the script. */
 function scriptedGame(...script) {
   const opened = [];
   const dial = (name) => (link) => {
     const step = script[Math.min(opened.push(name), script.length) - 1];
-    let hasResponded = false;
-    const send = (text) => queueMicrotask(() => {
-      if (!hasResponded) step(link, JSON.parse(text));
-      hasResponded = true;
-    });
-    return { send, close: async () => {} };
+    return { send: (text) => queueMicrotask(() => step(link, JSON.parse(text))), close: async () => {} };
   };
   return { game: withMatch(gameOf({ dial })), opened };
 }
 
+async function outcomeOf(search) {
+  let outcome;
+  search.then(({ id }) => outcome = id, (error) => outcome = error);
+  await until(() => outcome);
+  return outcome;
+}
+
 test("a search opens the matchmaker again if that deletes itself meanwhile", async () => {
-  const { game, opened } = scriptedGame(deleted, shows("m-1"), shows({}));
-  assert.equal((await game.table.match()).id, "m-1");
+  const { game, opened } = scriptedGame(deleted, offers("m-1"), room);
+  assert.equal(await outcomeOf(game.table.match()), "m-1");
   assert.deepEqual(opened, ["table-match", "table-match", "table:m-1"]);
-  await game.close();
 });
 
 test("a search fails if the matchmaker is deleted every time", async () => {
   const { game, opened } = scriptedGame(deleted);
-  await assert.rejects(game.table.match(), { code: "deleted" });
-  assert.equal(opened.length, 20);
+  assert.equal((await outcomeOf(game.table.match())).name, "TimeoutError");
+  const { length } = opened;
+  await pass(5000);
+  assert.equal(opened.length, length);
+});
+
+test("a search keeps an offer that is a bare ID, however long its join takes", async () => {
+  const { game } = scriptedGame(offers("m-1", "m-2"), slowRoom);
+  assert.equal(await outcomeOf(game.table.match()), "m-1");
+});
+
+test("invalid options are rejected before anything is sent", async () => {
+  const { game, opened } = scriptedGame(room);
+  for (const options of [["bob"], { parties: [] }, { party: "bob" }, { key: 1 }, new AbortController().signal]) {
+    await assert.rejects(game.table.match(options), TypeError);
+  }
+  await assert.rejects(game.table.invite({ party: ["bob"] }), TypeError);
+  await assert.rejects(game.table.match({ signal: AbortSignal.abort() }), { name: "AbortError" });
+  assert.deepEqual(opened, []);
 });

@@ -1,25 +1,28 @@
 // Seats and quick match, on a real node.
 
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { test } from "node:test";
 import WebSocket from "ws";
+import { memoryBucket } from "../../backend/testing/backend.js";
 import { connect } from "../../rooms/page/play.js";
 import { Room, call, handlersOf, refuse, seats } from "../../rooms/server/rooms.js";
-import { start } from "../typed.js";
+import { until } from "../node.js";
+import { idOf, start } from "../typed.js";
 
 class Table extends Room {
   seats = seats(3);
   state = { mode: this.seats.key };
-  join() { if (this.user === "banned" || this.user === `not ${this.id}`) return refuse("banned"); }
+  join() { if (this.user === "banned" || this.user === `not ${this.id}` || this.seats.key === "unknown") return refuse("banned"); }
   view() { return { online: this.online, mode: this.state.mode, isOpen: this.seats.isOpen }; }
   lock = call(() => this.seats.close());
   unlock = call(() => this.seats.open());
+  end = call(() => this.delete());
   fail = call(() => (this.seats.close(), refuse("no")));
 }
 
-async function open(t) {
-  const game = await start(t, { table: Table }), match = (user, key, region) => game.as(user, { region }).table.match(key);
+async function open(t, options) {
+  const game = await start(t, { table: Table }, options), match = (user, key, region) => game.as(user, { region }).table.match(key);
   const leave = async (room) => (await room.close(), game.do("table", room.id, () => {}), game.awaitPosts());
   return { game, match, leave };
 }
@@ -57,20 +60,32 @@ test("a player gets another room if one is broken, and an error if all are", asy
   await assert.rejects(client.table.match(), /join-failed/);
 });
 
+test("a client that cancels while its socket opens never joins the room", async (t) => {
+  const joined = [], controller = new AbortController();
+  class Watched extends Table {
+    join() { joined.push(this.user); }
+  }
+  let sockets = 0;
+  class Cancelling extends WebSocket {
+    constructor(...args) {
+      super(...args);
+      if (++sockets === 2) queueMicrotask(() => controller.abort());
+    }
+  }
+  const game = await start(t, { table: Watched }), { url, secret } = game.app.access;
+  const client = await connect({ nodes: url, app: createHash("sha256").update(secret).digest("hex"), nickname: "quitter", WebSocket: Cancelling });
+  await assert.rejects(client.table.match({ signal: controller.signal }), { name: "AbortError" });
+  await client.close();
+  await game.as("ann").table.match();
+  assert.deepEqual(joined, ["ann"]);
+});
+
 test("an outdated client reserves no seat, and does not hinder its user's other tab", async (t) => {
   const { game, match } = await open(t);
   await assert.rejects(game.as("early", { version: 2 }).table.match(), { code: "outdated" });
   await assert.rejects(game.as("c", { version: 2 })["table-match"]().joined, { code: "outdated" });
   const rooms = [await match("a"), await match("b"), await match("c")];
   assert.deepEqual(rooms[2].state.online, ["a", "b", "c"]);
-});
-
-test("reservations do not keep a room listed that never reports", async (t) => {
-  const { game } = await open(t), now = Date.now, ids = [];
-  let elapsed = 0;
-  t.mock.method(Date, "now", () => now() + elapsed);
-  for (; elapsed <= 12_000; elapsed += 6000) ids.push(await game.as(`user${elapsed}`)["table-match"]().joined);
-  assert.deepEqual(ids.map((id) => id === ids[0]), [true, true, false]);
 });
 
 test("friends join by ID up to the limit, and a room with its own name stays private", async (t) => {
@@ -124,9 +139,98 @@ test("players who arrive together around a crash are all seated", async (t) => {
   assert.ok(sizes.length <= 25, `${sizes.length} rooms`);
 });
 
+/** A bucket in memory that lists its writes. */
+function watchedBucket() {
+  const bucket = memoryBucket(), writes = [];
+  const create = (folder, name, data) => (writes.push({ folder, size: data.length }), bucket.create(folder, name, data));
+  return { ...bucket, create, writes };
+}
+
+test("a refused key and a mistyped link store nothing", async (t) => {
+  const store = watchedBucket(), { game, match } = await open(t, { store }), { id } = await match("a");
+  await game.awaitPosts();
+  const known = new Set(store.writes.map(({ folder }) => folder));
+
+  await assert.rejects(match("b", "unknown"), { code: "banned" });
+  await assert.rejects(game.as("b").table.invite("unknown"), { code: "banned" });
+  for (const typo of ["m-0123456789ab", "i-0123456789ab", id.slice(0, -2), `${id}.`, `${id.slice(0, -1)}x`, `${id}-teams`]) {
+    await assert.rejects(game.as("b").table(typo).joined, { code: "not-found" }, typo);
+  }
+  await game.crash();
+  assert.deepEqual(store.writes.filter(({ folder }) => !known.has(folder)), []);
+});
+
+// An ID from `match` or `invite` never opens a second room.
+test("the link of a finished room is refused, while IDs that the game chooses still create rooms", async (t) => {
+  const { game, match } = await open(t);
+  for (const room of [await match("a"), await game.as("a").table.invite()]) {
+    await room.end();
+    await until(async () => !await game.stored(`table:${room.id}`));
+    for (const user of ["a", "b"]) await assert.rejects(game.as(user).table(room.id).joined, { code: "not-found" });
+    await game.crash();
+    await assert.rejects(game.as("a").table(room.id).joined, { code: "not-found" });
+    assert.equal(await game.stored(`table:${room.id}`), undefined);
+  }
+  for (const id of ["m-1", "i-am-here", "m-tournament12", `m-${randomUUID()}`, randomUUID()]) await game.as("a").table(id).joined;
+});
+
+test("an invite opens a private room with its key, which friends can join after its host has left", async (t) => {
+  const { game, match, leave } = await open(t), room = await game.as("a").table.invite("teams");
+  assert.match(room.id, /^i-[0-9a-f]{12}-teams$/);
+  assert.deepEqual((await match("stranger", "teams")).state.online, ["stranger"]);
+  await leave(room);
+  await game.crash();
+  assert.deepEqual(await game.as("b").table(room.id).joined, { online: ["b"], mode: "teams", isOpen: true });
+});
+
+test("a party lands in one room, which knows its members from the first join on, and after a crash", async (t) => {
+  class Teams extends Room {
+    seats = seats(4);
+    state = { seen: {} };
+    join() { this.state.seen[this.user] = this.seats.partyOf(this.user).join(); }
+    view() { return this.state.seen; }
+    party = call(() => this.seats.partyOf(this.user));
+  }
+  const game = await start(t, { teams: Teams }), queue = (...party) => Promise.all(party.map((user) => game.as(user).teams.match({ party })));
+  const [ann] = await queue("ann", "bob"), [cat] = await queue("cat"), [dan] = await queue("dan", "eve"), [fay] = await queue("fay", "gus");
+  assert.deepEqual([ann.state, dan.state], [{ ann: "ann,bob", bob: "ann,bob", cat: "cat" }, { dan: "dan,eve", eve: "dan,eve", fay: "fay,gus", gus: "fay,gus" }]);
+  assert.deepEqual([cat.id, fay.id], [ann.id, dan.id]);
+
+  await game.crash();
+  assert.deepEqual(await fay.party(), ["fay", "gus"]);
+  await assert.rejects(game.as("a").teams.match({ party: ["b", "c", "d", "e"] }), { code: "party-too-large" });
+});
+
+test("create seats the users that it names, and nobody else", async (t) => {
+  class Rated extends Room {
+    seats = seats(2);
+    create(players) { this.seats.close(players); }
+    view() { return this.online; }
+  }
+  const game = await start(t, { rated: Rated }, { allowFailures: true });
+  await game.server.rated("1").create(["ann", "bob"]);
+  await game.crash();
+  await assert.rejects(game.as("cat").rated("1").joined, { code: "closed" });
+  assert.deepEqual([await game.as("ann").rated("1").joined, await game.as("bob").rated("1").joined], [["ann"], ["ann", "bob"]]);
+  await assert.rejects(game.server.rated("2").create(["ann", "bob", "cat"]), /cannot seat 3 users/);
+});
+
+test("past matches add nothing to the matchmaker's commits", async (t) => {
+  const store = watchedBucket(), { game, match } = await open(t, { store }), matchmaker = idOf(game.app.access.secret, "table-match");
+  async function largestWrite(user) {
+    const from = store.writes.length;
+    await (await match(user)).end();
+    await game.awaitPosts();
+    return Math.max(...store.writes.slice(from).filter(({ folder }) => folder.includes(matchmaker)).map(({ size }) => size));
+  }
+  const sizes = [];
+  for (let i = 10; i < 40; i++) sizes.push(await largestWrite(`user${i}`));
+  assert.ok(sizes[0] > 0 && sizes.at(-1) < 1.5 * sizes[0], sizes.join());
+});
+
 test("a mistake with seats is reported when the backend starts", () => {
   assert.throws(() => seats(0), /invalid number of seats/);
-  assert.throws(() => handlersOf({ table: class extends Table { create() {} } }), /both seats and create/);
+  assert.throws(() => seats(2, { otherRegionsAfter: 60_000 }), /invalid otherRegionsAfter/);
   assert.throws(() => handlersOf({ table: class extends Table { more = seats(1); } }), /several fields with seats/);
   assert.throws(() => handlersOf({ ["t".repeat(27)]: Table }), /too long for quick match/);
   assert.throws(() => handlersOf({ "table": Table, "table-match": {} }), /needs the kind table-match/);

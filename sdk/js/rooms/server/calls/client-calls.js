@@ -37,7 +37,7 @@ const isUnsaved = (host, name) => name === "" || host.instance.inputs.has(name ?
 function read(data) {
   if (last?.data === data) return last;
   const text = data.length <= MAX_CALL ? data.toString() : "";
-  last = { data, message: decode(text), hasSafeInput: !mayNameBuiltin(text) };
+  last = { data, message: decodeMessage(text), hasSafeInput: !mayNameBuiltin(text) };
   return last;
 }
 
@@ -109,8 +109,8 @@ function replyUnsaved(host, session, page, reply, run) {
   else host.publish(notice);
 }
 
-/** @param {string} text @returns {Up} */
-function decode(text) {
+/** It throws a CloseError for an invalid message. @param {string} text @returns {Up} */
+export function decodeMessage(text) {
   let message;
   try {
     message = JSON.parse(text);

@@ -69,9 +69,11 @@ export class Kind {
 
     const seats = Object.values(sample).filter((member) => member instanceof Seats);
     if (seats.length > 1) throw new TypeError(`${Class.name} has several fields with seats; keep one`);
-    if (seats.length && this.needsCreate) throw new TypeError(`${Class.name} has both seats and create, but quick match opens rooms without create; set the room up in join`);
     /** How many users a room admits, or 0 for a kind without seats. */
     this.seats = seats[0]?.count ?? 0;
+    /** Whether the kind has a matchmaker, which cannot run a class's `create`. */
+    this.isMatched = this.seats > 0 && !this.needsCreate;
+    this.otherRegionsAfter = seats[0]?.otherRegionsAfter ?? Infinity;
     dispose(sample);
   }
 

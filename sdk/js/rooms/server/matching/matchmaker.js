@@ -1,120 +1,152 @@
-// Each room enforces its own seats, so the matchmaker may be wrong: a client that is refused asks again. That lets it answer in its view,
-// without waiting for the store.
+// The hidden kind that hands out the seats of another. It speaks the protocol of typed rooms, and is stored in their format, but has plain
+// handlers: all of its messages can be repeated, so it needs none of the receipts, replies and user lists that grow with a room's visitors.
 
 import { randomBytes } from "node:crypto";
-import { KEY, matchID } from "../../shared/matching.js";
-import { call } from "../call.js";
-import { caller, clientVersion } from "../caller.js";
-import { currentRun } from "../host/run.js";
-import { Room, refuse } from "../room.js";
-/** @import { StandardSchemaV1 } from "@standard-schema/spec" */
-/** @import { RoomClass } from "../../shared/types.js" */
+import { CloseError } from "@trunkline/backend";
+import { isRecord } from "../../shared/json.js";
+import { KEY, matchmakerOf } from "../../shared/matching.js";
+import { MAX_CALL, REFUSED, nameOf } from "../../shared/protocol.js";
+import { Call } from "../call.js";
+import { decodeMessage } from "../calls/client-calls.js";
+import { RateLimits } from "../calls/rate-limits.js";
+import { declareVersion, expectedVersionOf } from "../client-version.js";
+import { decodeUse } from "../host/posts.js";
+import { Directory } from "./directory.js";
+import { LISTING_MS } from "./listing.js";
+import { PARTY_PATH } from "./seating.js";
+/** @import { Handlers, Room, Session } from "@trunkline/backend" */
+/** @import { Progress } from "../../shared/matching.js" */
+/** @import { Outcome, Reply } from "../../shared/protocol.js" */
+/** @import { Kind } from "../host/kind.js" */
+/** @import { Report } from "./listing.js" */
 
-/** What a room with players and a free seat reports. @typedef {{ region: string, users: readonly string[] }} Report */
-/**
- * `reserved` has the users who are on their way, oldest first, and `deadlines` has their reservations' ends. Lists of primitives keep a
- * search through all rooms cheap.
- * @typedef {Report & { id: string, until: number, reserved: string[], deadlines: number[] }} OpenRoom
- */
+const CALLS_PER_SECOND = 30;
+const LIMITED = new Call(undefined, () => {}, { rateLimit: { calls: CALLS_PER_SECOND, per: 1000 } });
+const MAX_SKIPPED = 100;
+const ANNOUNCE_MS = 5000;
 
-const RESERVATION_MS = 10_000;
-/** How often an open room repeats its report. That also keeps the matchmaker loaded, with the default `releaseAfter`. */
-export const REPORT_EVERY_MS = 20_000;
-const LISTING_MS = 3 * REPORT_EVERY_MS;
+/** Returns the handlers of a kind's matchmakers. A matchmaker's ID is its key. @param {Kind} kind @returns {Handlers<Matchmaker, Reply | undefined>} */
+export const matchmakerHandlers = (kind) => ({
+  create() {
+    throw new CloseError(REFUSED, "not-found");
+  },
+  load(room) {
+    room.data = new Matchmaker(kind, room);
+  },
+  save: ({ data }) => data.save(),
+  join(_, session) {
+    if (!session.user) throw new CloseError(REFUSED, "login-required");
+  },
+  disconnect: ({ data }, { user }) => data.directory.leave(user),
+  leave: ({ data }, { user }) => data.directory.leave(user),
+  message: ({ data }, session, message) => data.receive(session, message),
+  async request(room, request, caller) {
+    if (!caller.server) return new Response("only the app's rooms can report to a matchmaker", { status: 403 });
+    const body = await request.json().catch(() => undefined);
+    const outcome = room.data.report(body?.method, body?.args);
+    if (!outcome) return new Response("a matchmaker takes only the reports of its rooms", { status: 400 });
+    const response = Response.json(outcome), isOpening = "value" in outcome || "refused" in outcome;
+    return isOpening ? room.skipCommitFor(response) : response; // a player's join awaits it
+  },
+  post({ data }, post) {
+    const use = decodeUse(String(post));
+    data.report(use?.method, use?.args);
+  },
+  alarm(room) {
+    if (room.data.directory.hasPlayers || room.sessions.length) room.setAlarm(Date.now() + LISTING_MS);
+    else room.delete();
+  },
+});
 
-/** @type {StandardSchemaV1<unknown[]>} */
-const List = {
-  "~standard": { version: 1, vendor: "trunkline", validate: (value) => Array.isArray(value) ? { value } : { issues: [{ message: "expected a list" }] } },
-};
+class Matchmaker {
+  #kind;
+  #room;
+  /** @type {string} */
+  #incarnation;
+  #limits = new RateLimits(new Map([["find", LIMITED]]));
 
-/** @param {OpenRoom} room @param {number} index */
-function cancel({ reserved, deadlines }, index) {
-  if (index >= 0) for (const list of [reserved, deadlines]) list.splice(index, 1);
-}
-
-/** A prefix keeps a user ID from naming a built-in property. @param {string} user */
-const keyOf = (user) => `:${user}`;
-
-/**
- * Returns the class of a kind's matchmakers, which serve the same clients as the kind. A room's ID is its key.
- * @param {number} seats @param {number} version @param {number} [oldestClient] @returns {RoomClass<any>}
- */
-export const matchmakerFor = (seats, version, oldestClient) => class Matchmaker extends Room {
-  static optimistic = true;
-  static oldestClient = oldestClient;
-  version = version;
-  state = { rooms: /** @type {OpenRoom[]} */ ([]), answers: /** @type {Record<string, string>} */ ({}) };
-
-  /** @param {object} saved */
-  migrate(saved) {
-    return saved;
+  /** @param {Kind} kind @param {Room} room */
+  constructor(kind, room) {
+    const own = matchmakerOf(kind.name), key = room.name.slice(own.length + 1);
+    if (!KEY.test(key) || room.name !== nameOf(own, key)) throw new CloseError(REFUSED, "invalid-key");
+    const saved = room.saved && JSON.parse(String(room.saved));
+    this.#kind = kind;
+    this.#room = room;
+    this.#incarnation = saved?.life ?? randomBytes(6).toString("base64url");
+    this.directory = new Directory(key, kind, saved?.state?.rooms ?? [], (id, users) => this.#announce(id, users));
+    // Only the alarm puts a new matchmaker into the store, so a key that no room accepts leaves nothing behind.
+    const isUnstored = room.storeWhen(() => false);
+    if (!isUnstored && room.alarm === null) room.setAlarm(Date.now() + LISTING_MS);
+    room.skipCommitWhen(() => true);
   }
 
-  /** @param {object} saved */
-  migrateBack(saved) {
-    return saved;
+  save() {
+    const state = { rooms: this.directory.save() };
+    return JSON.stringify({ typedRoom: 1, version: this.#kind.version, life: this.#incarnation, phase: "present", state, fields: ["rooms"], online: [], replies: [] });
   }
 
-  view() {
-    return this.state.answers[keyOf(this.user)];
+  /** @param {Session<Reply | undefined>} session its data is its last reply @param {Buffer} data */
+  receive(session, data) {
+    const { n, call, input, life, version: expected } = decodeMessage(data.length <= MAX_CALL ? String(data) : "");
+    declareVersion(session, expected);
+    session.markAcknowledged();
+    if (n === undefined) return;
+
+    if (call !== undefined) session.data = { n, ...this.#call(session, call, input) };
+    const replies = session.data ? [session.data] : [];
+    if (call !== undefined) return void session.send(JSON.stringify({ replies }));
+
+    const { clients } = this.#kind, version = clients.of(session), latest = version < clients.newest ? clients.newest : undefined;
+    const isOutdated = version !== (expectedVersionOf(session) || version);
+    const { value: view = null } = life === undefined && !isOutdated ? this.#call(session, "find", []) : {}; // all that a simple client needs
+    session.send(JSON.stringify({ sync: n, version, latest, life: this.#incarnation, view, replies }));
   }
 
-  join() {
-    if (!KEY.test(this.id)) return refuse("invalid-key");
-    const expected = currentRun()?.caller.version;
-    if (expected && expected !== clientVersion()) return; // an outdated client cannot use a seat, and would keep two players apart
-    this.state.answers[keyOf(this.user)] = this.#reserve([]);
-  }
-
-  leave() {
-    delete this.state.answers[keyOf(this.user)];
-  }
-
-  find = call(List, (refused) => this.#reserve(refused));
-
-  /** @param {string} id @param {Report} [report] is missing if the room is full, closed or empty */
-  report(id, report) {
-    const { rooms } = this.state, index = rooms.findIndex((room) => room.id === id), known = rooms[index];
-    if (!report) return void (known && rooms.splice(index, 1));
-    const room = { id, ...report, until: Date.now() + LISTING_MS, reserved: known?.reserved ?? [], deadlines: known?.deadlines ?? [] };
-    for (const user of report.users) cancel(room, room.reserved.indexOf(user));
-    rooms[known ? index : rooms.length] = room;
-    this.alarmAt ??= Date.now() + LISTING_MS;
-  }
-
-  alarm() {
-    this.#expire();
-    if (this.state.rooms.length || this.online.length) this.alarmAt = Date.now() + LISTING_MS;
-    else this.delete();
-  }
-
-  /** Picks the user's own room, or else the fullest one in the user's region, or else a new one. @param {unknown[]} refused */
-  #reserve(refused) {
-    const { user } = this, { region } = caller();
-    this.#expire(user);
-    let best, bestCount = 0;
-    for (const room of this.state.rooms) {
-      if (room.region !== region || refused.includes(room.id)) continue;
-      if (room.users.includes(user)) return room.id;
-      const count = room.users.length + room.reserved.length;
-      if (count > bestCount && count < seats) [best, bestCount] = [room, count];
+  /**
+   * Takes `report(id, open, withheld)`, which has one of the two reports, or neither if the room is closed. It returns undefined for
+   * anything else.
+   * @param {unknown} method @param {unknown} args @returns {Outcome | undefined}
+   */
+  report(method, args) {
+    if (method !== "report" || !Array.isArray(args)) return undefined;
+    /** @type {Report | undefined} */
+    const report = args[1] ?? args[2], [id] = args;
+    if (typeof id !== "string" || report && !Array.isArray(report.users)) return undefined;
+    if (report?.opener !== undefined) {
+      const parties = this.directory.open(id, report.opener);
+      return parties ? { value: parties } : { refused: "not-found" };
     }
 
-    const until = Date.now() + RESERVATION_MS;
-    if (!best) this.state.rooms.push(best = { id: matchID(randomBytes(6).toString("hex"), this.id), region, users: [], until, reserved: [], deadlines: [] });
-    best.reserved.push(user);
-    best.deadlines.push(until);
-    this.alarmAt ??= Date.now() + LISTING_MS;
-    return best.id;
+    this.directory.report(id, report);
+    if (report?.users.length && this.#room.alarm === null) this.#room.setAlarm(Date.now() + LISTING_MS);
+    return {};
   }
 
-  /** @param {string} [user] loses any reservation too */
-  #expire(user = "") {
-    const now = Date.now();
-    this.state.rooms = this.state.rooms.filter((room) => {
-      cancel(room, room.reserved.indexOf(user));
-      while (room.deadlines[0] <= now) cancel(room, 0);
-      return room.until > now; // reservations must not keep a dead room listed
-    });
+  /** @param {Session} session @param {string} name @param {unknown} input @returns {Outcome} */
+  #call({ user, info }, name, input) {
+    if (name !== "find" && name !== "invite") return { refused: "unknown-call" };
+    if (LIMITED.rateLimit && this.#limits.take(LIMITED.rateLimit, user)) return { refused: "rate-limited" };
+    if (name === "invite") return { value: this.directory.invite(user) };
+
+    const progress = Array.isArray(input) && input.length <= MAX_SKIPPED && readProgress(input.at(-1), user);
+    if (!progress) return { refused: "invalid-input" };
+    const { seats } = this.#kind, { length } = progress.party;
+    if (length > seats) return { refused: "party-too-large", detail: `a party of ${length} does not fit into ${seats} seats` };
+    const offer = this.directory.find(user, info.region ?? "", input.filter((id) => typeof id === "string"), progress);
+    return { value: isRecord(input.at(-1)) ? offer : offer.room };
   }
-};
+
+  /** @param {string} id @param {string[]} users */
+  async #announce(id, users) {
+    const response = await this.#room.fetch(nameOf(this.#kind.name, id), PARTY_PATH, { method: "POST", body: JSON.stringify(users), timeout: ANNOUNCE_MS });
+    if (!response.ok) throw new Error(`status ${response.status}`);
+  }
+}
+
+/** A client that sends no progress searches alone, and takes the first offer. @param {unknown} given @param {string} user @returns {Progress | undefined} */
+function readProgress(given, user) {
+  const { party = [], patience = 0, room, isSeated, retry } = isRecord(given) ? given : {};
+  if (!Array.isArray(party) || !party.every((member) => typeof member === "string") || typeof patience !== "number") return undefined;
+  const text = (/** @type {unknown} */ value) => typeof value === "string" ? value : undefined;
+  return { party: [...new Set([...party, user])].sort(), patience, room: text(room), isSeated: isSeated === true, retry: text(retry) };
+}

@@ -1,30 +1,71 @@
+import { CloseError } from "@trunkline/backend";
 import { Refusal } from "../../shared/errors.js";
-import { matchmakerOf, parseMatchID } from "../../shared/matching.js";
-import { encodeUse, nameOf } from "../../shared/protocol.js";
-import { REPORT_EVERY_MS } from "./matchmaker.js";
+import { isReservedID, matchmakerOf, parseIssuedID } from "../../shared/matching.js";
+import { REFUSED, TRY_LATER, nameOf } from "../../shared/protocol.js";
+import { freeSeats } from "./listing.js";
+import { Reports } from "./reports.js";
+/** @import { Session } from "@trunkline/backend" */
 /** @import { Host } from "../host/host.js" */
+/** @import { RoomContext } from "../host/run.js" */
+/** @import { Status } from "./reports.js" */
+
+/** Where a matchmaker tells a room of a party, before it sends the members there. */
+export const PARTY_PATH = "/party";
+/** A report names only this many of the latest arrivals. */
+const REPORTED_USERS = 32;
+/** How long a room remembers a party of which no member has arrived. */
+const PARTY_ARRIVAL_MS = 60_000;
+
+/** @type {WeakMap<RoomContext, Seating>} */
+export const seatings = new WeakMap();
 
 /** Enforces one room's seats, and keeps its matchmaker informed. */
 export class Seating {
-  /** The matchmaker's name, or undefined for a private room. */
+  /** The name of the matchmaker that has issued the room's ID, or undefined if the game has chosen it. */
   matchmaker;
+  /** @type {Reports | undefined} */
+  reports;
   #host;
-  #id;
   #count;
-  /** The users in the last report, or null if that took the room off the list. @type {readonly string[] | null | undefined} */
-  #reported;
-  /** @type {NodeJS.Timeout | undefined} */
-  #timer;
+  /** Whether quick match offers the room. */
+  #isPublic;
+  /** Whether only the matchmaker can let the room's ID open it. */
+  #isReserved;
+  /** The parts of the record as of the last report. @type {Partial<Host["record"]>} */
+  #reported = {};
+  /** When each party was announced. @type {WeakMap<readonly string[], number>} */
+  #announcedAt = new WeakMap();
 
   /** @param {Host} host @param {string} id @param {number} count */
   constructor(host, id, count) {
-    const match = parseMatchID(id);
-    this.matchmaker = match && nameOf(matchmakerOf(host.kind.name), match.key);
+    const issued = host.kind.isMatched ? parseIssuedID(id) : undefined;
+    this.matchmaker = issued && nameOf(matchmakerOf(host.kind.name), issued.key);
     this.#host = host;
-    this.#id = id;
     this.#count = count;
-    if (host.room.saved && !this.#listedUsers) this.#reported = null;
-    host.room.signal.addEventListener("abort", () => clearTimeout(this.#timer));
+    this.#isPublic = Boolean(issued?.isPublic);
+    this.#isReserved = host.kind.isMatched && isReservedID(id);
+    seatings.set(host.context, this);
+    if (!this.matchmaker || host.isCopy) return;
+    const { phase, admitted } = host.record;
+    this.reports = new Reports(host.room, this.matchmaker, id, () => this.#describe(), phase === "present" && !admitted);
+  }
+
+  /**
+   * Runs a session's join. Only the first player to whom the matchmaker has given a room's ID opens that room. It throws a CloseError for
+   * any other visitor of a missing room, and for a stranger who must wait for disconnected users.
+   * @param {Session} session
+   */
+  async join(session) {
+    const { record, presence } = this.#host, { user } = session;
+    if (!this.#isReserved || !user || record.online.includes(user)) return presence.join(session).finally(() => this.noteConnection());
+    if (record.phase === "missing" && this.reports) return this.#open(session, this.reports);
+    if (record.phase !== "present") throw new CloseError(REFUSED, "not-found");
+
+    if (this.#isPublic && !this.refusalOf(user) && !record.admitted && !freeSeats(this.#count, record.online.length, this.#countAway())) {
+      this.noteConnection();
+      throw new CloseError(TRY_LATER, "The room is waiting for its users to reconnect");
+    }
+    return presence.join(session);
   }
 
   /** @param {string} user who is not online yet */
@@ -34,26 +75,78 @@ export class Seating {
     return online.length < this.#count ? undefined : new Refusal("full");
   }
 
-  /** Reports a change of the seats, in the same commit. */
+  /** Reports a change of the seats. It runs for every tick. */
   update() {
-    const { room, record, isCopy, isUsed } = this.#host, users = this.#listedUsers;
-    if (users === this.#reported || !this.matchmaker || isCopy || !isUsed) return;
-    record.region ??= room.sessions[0]?.info.region;
-    clearTimeout(this.#timer);
-    this.#timer = users ? setTimeout(() => void room.do(() => this.#repeat()), REPORT_EVERY_MS).unref() : undefined;
-    this.#reported = users;
+    const { online, admitted, phase } = this.#host.record, last = this.#reported;
+    if (online === last.online && admitted === last.admitted && phase === last.phase) return;
+    this.#reported = { online, admitted, phase };
+    this.noteConnection();
+  }
+
+  /** Call it when a user may have lost or regained their last connection. */
+  noteConnection() {
+    if (this.#isPublic && this.#host.record.phase !== "missing") this.reports?.send();
+  }
+
+  /** @param {string} user @returns {readonly string[]} */
+  partyOf(user) {
+    return this.#host.record.parties?.find((party) => party.includes(user)) ?? Object.freeze([user]);
+  }
+
+  /** @param {Request} request from a server */
+  isAnnouncement(request) {
+    return this.#isPublic && request.method === "POST" && new URL(request.url).pathname === PARTY_PATH;
+  }
+
+  /** @param {Request} request */
+  async receiveAnnouncement(request) {
+    const users = await request.json().catch(() => undefined);
+    if (!Array.isArray(users)) return new Response("send a list of user IDs", { status: 400 });
+    this.#addParty(users);
+    return new Response();
+  }
+
+  /** Records a party in place of its members' earlier ones, and evicts those that have left or never came. @param {string[]} users */
+  #addParty(users) {
+    const { record } = this.#host, now = Date.now(), party = Object.freeze([...users]);
+    const seated = new Set([...record.online, ...record.admitted ?? []]);
+    const isCurrent = (/** @type {readonly string[]} */ other) => (
+      other.some((user) => seated.has(user)) || now - (this.#announcedAt.get(other) ?? 0) < PARTY_ARRIVAL_MS
+    );
+    const others = record.parties?.filter((other) => isCurrent(other) && !other.some((user) => party.includes(user))) ?? [];
+    record.parties = [...others, party];
+    this.#announcedAt.set(party, now);
+  }
+
+  /** The room stays missing, and so out of the store, unless the join succeeds. @param {Session} session @param {Reports} reports */
+  async #open(session, reports) {
+    const host = this.#host, { record, effects } = host, region = session.info.region ?? "";
+    const parties = await reports.askToOpen(session.user, region).catch(() => {
+      throw new CloseError(TRY_LATER, "The matchmaker does not respond");
+    });
+    if (!parties) throw new CloseError(REFUSED, "not-found");
+
+    for (const party of parties) this.#addParty(party);
+    record.region = region;
+    record.phase = "present";
     try {
-      room.post(this.matchmaker, encodeUse("report", [this.#id, users ? { region: record.region ?? "", users } : undefined]));
-    } catch { /* too many posts are unsent. The listing expires, and the game must not suffer */ }
+      await host.presence.join(session);
+    } finally {
+      if (host.effects === effects) record.phase = "missing";
+    }
   }
 
-  #repeat() {
-    this.#reported = undefined;
-    this.update();
+  #countAway() {
+    const { record, room } = this.#host, connected = new Set();
+    for (const session of room.sessions) if (session.connected) connected.add(session.user);
+    return record.online.filter((user) => !connected.has(user)).length;
   }
 
-  get #listedUsers() {
-    const { online, admitted, phase } = this.#host.record;
-    return phase === "present" && !admitted && online.length && online.length < this.#count ? online : null;
+  /** @returns {Status} */
+  #describe() {
+    const { online, admitted, phase, region = "" } = this.#host.record, count = online.length;
+    if (phase !== "present" || admitted) return [];
+    const report = { region, users: online.slice(-REPORTED_USERS), count, away: this.#countAway() };
+    return count && freeSeats(this.#count, count, report.away) > 0 ? [report] : [null, report];
   }
 }

@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { isRecord } from "../../shared/json.js";
+import { isReservedID } from "../../shared/matching.js";
 import { linkAliases, saveAliases } from "../state/aliases.js";
 import { copyMigrated, copyState } from "../state/copy.js";
 import { seal } from "../state/seal.js";
@@ -21,9 +22,9 @@ import { Replies } from "../calls/replies.js";
 /** @import { SavedTask } from "../task.js" */
 
 /**
- * A room whose class has `create` is "missing" until that succeeds, and any other room begins as "present". `this.delete()` makes it
- * "deleted". Only Host changes the phase. Presence removes a missing or deleted room from the store when its last page has left, and Alarm
- * removes a deleted one whose pages stay away.
+ * A room whose class has `create` is "missing" until that succeeds, and a room with an ID from `match` or `invite` until its first player
+ * joins. Any other room begins as "present". `this.delete()` makes it "deleted". Only Host and Seating change the phase. Presence removes
+ * a missing or deleted room from the store when its last page has left, and Alarm removes a deleted one whose pages stay away.
  * @typedef {"missing" | "present" | "deleted"} Phase
  */
 
@@ -45,6 +46,7 @@ import { Replies } from "../calls/replies.js";
  * @property {SavedRateLimits} [rateLimits] in either format. Older releases drop them, as they did on every load
  * @property {readonly string[]} [admitted] since format 3: the users who may join, while the seats are closed
  * @property {string} [region] in any format: where quick match offers the room
+ * @property {readonly (readonly string[])[]} [parties] in any format: the users who have searched together
  * @property {SavedInputs} [inputs] in any format
  */
 
@@ -89,7 +91,7 @@ export class RoomRecord {
     this.incarnation = saved.life;
     this.isMigrated = saved.version !== kind.version;
     /** @type {Phase} */
-    this.phase = saved.phase === "missing" && !kind.needsCreate ? "present" : saved.phase;
+    this.phase = saved.phase === "missing" && !kind.needsCreate && !(kind.isMatched && isReservedID(object.id)) ? "present" : saved.phase;
     if (saved.aliases) linkAliases(saved.state, saved.aliases);
     const { state, doubtful } = saved.state ? this.#convert(saved, first, kind, object, attempt) : { state: first, doubtful: [] };
     /** The paths of the initial fields that the state lacks, perhaps because they were added before its shape was recorded. */
@@ -104,18 +106,19 @@ export class RoomRecord {
     this.rateLimits = new RateLimits(calls, saved.rateLimits);
     this.admitted = kind.seats ? saved.admitted : undefined;
     this.region = saved.region;
+    this.parties = saved.parties;
     /** As of the load. */
     this.appliedInputs = saved.inputs;
   }
 
   /** @param {SavedInputs} [inputs] */
   encode(inputs) {
-    const { incarnation: life, phase, online, tasks, alarmAt, admitted, region } = this, state = phase === "missing" ? undefined : this.state;
+    const { incarnation: life, phase, online, tasks, alarmAt, admitted, region, parties } = this, state = phase === "missing" ? undefined : this.state;
     const serverCalls = this.receipts.save(), typedRoom = admitted ? FORMAT : tasks.length || serverCalls ? TASKS_FORMAT : PLAIN_FORMAT;
     /** @type {Saved} */
     const saved = {
       typedRoom, version: this.#version, life, phase, state, fields: this.#fields, shape: this.#shape, online, replies: this.replies.save(online),
-      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(), admitted, region, inputs,
+      ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(), admitted, region, parties, inputs,
       aliases: state && saveAliases(state),
     };
     return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);

@@ -16,6 +16,7 @@ export type CallOptions = import("./call.js").CallOptions;
 export type RateLimit = import("./call.js").RateLimit;
 export type CallerInfo = import("./caller.js").CallerInfo;
 export type Input<Value> = import("./realtime-room.js").Input<Value>;
+export type SeatOptions = import("./seats.js").SeatOptions;
 export type Seats = import("./seats.js").Seats;
 export type Spectators = import("./spectators.js").Spectators;
 export type Task<Input> = import("./task.js").Task<Input>;
@@ -34,6 +35,7 @@ export type ErrorContext = import("./host/reporter.js").ErrorContext;
 /** @typedef {import("./call.js").RateLimit} RateLimit */
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
+/** @typedef {import("./seats.js").SeatOptions} SeatOptions */
 /** @typedef {import("./seats.js").Seats} Seats */
 /** @typedef {import("./spectators.js").Spectators} Spectators */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */

@@ -71,7 +71,7 @@ export declare class TestGame<R extends Rooms> {
         args: any[];
         region: string;
     }[];
-    /** Waits until all posts have arrived, including those that they cause. */
+    /** Waits until all posts have arrived, including those that they cause, and quick match knows each room's seats. */
     awaitPosts(): Promise<void>;
     /**
      * Waits until all tasks have ended, including those that they start, except for delayed and blocked ones. It skips the pauses between

@@ -26,6 +26,9 @@ export declare class Kind {
     needsCreate: boolean;
     /** How many users a room admits, or 0 for a kind without seats. */
     seats: number;
+    /** Whether the kind has a matchmaker, which cannot run a class's `create`. */
+    isMatched: boolean;
+    otherRegionsAfter: number;
     /** @param {string} name @param {RoomClass} Class @param {Map<RoomClass, string>} all the name of each class in the game */
     constructor(name: string, Class: RoomClass, all: Map<RoomClass, string>);
     /**

@@ -67,6 +67,10 @@ export type Saved = {
      */
     region?: string;
     /**
+     * in any format: the users who have searched together
+     */
+    parties?: readonly (readonly string[])[];
+    /**
      * in any format
      */
     inputs?: SavedInputs;
@@ -91,6 +95,7 @@ export declare class RoomRecord {
     rateLimits: RateLimits;
     admitted: readonly string[] | undefined;
     region: string | undefined;
+    parties: readonly (readonly string[])[] | undefined;
     /** As of the load. */
     appliedInputs: SavedInputs | undefined;
     /**

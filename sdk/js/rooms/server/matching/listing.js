@@ -1,0 +1,88 @@
+/** @import { Party } from "./party.js" */
+
+/**
+ * What a room tells its matchmaker. Its size does not depend on the room's.
+ * @typedef {object} Report
+ * @property {string} region
+ * @property {readonly string[]} users the latest arrivals
+ * @property {number} [count] the number of users, if `users` may be incomplete
+ * @property {number} [away] how many of them are disconnected
+ * @property {string} [opener] the user who asks to open the room, which does not exist yet
+ */
+
+/** How often an open room repeats its report. That also keeps the matchmaker loaded, with the default `releaseAfter`. */
+export const REPORT_EVERY_MS = 20_000;
+export const LISTING_MS = 3 * REPORT_EVERY_MS;
+
+/**
+ * Returns how many strangers a matched room admits now. Its last seat usually starts the game, so that seat waits for the disconnected
+ * users to return or leave. If all users are disconnected, every seat does.
+ * @param {number} seats @param {number} count its users @param {number} away the disconnected ones
+ */
+export function freeSeats(seats, count, away) {
+  if (!away) return seats - count;
+  return away < count ? Math.max(seats - count - 1, 0) : 0;
+}
+
+/** What a matchmaker knows of one room. */
+export class Listing {
+  /** @type {readonly string[]} */
+  users = [];
+  count = 0;
+  away = 0;
+  /** Whether the ID may still open a room, because none has reported under it. */
+  isNew = true;
+  /** Whether a backend has had the room. A request to any other room would place it in the matchmaker's region. */
+  isPlaced = false;
+  /** The room is not offered before this time, because its players are moving out. */
+  heldUntil = 0;
+  /** The searches that have been sent to the room. @type {Set<Party>} */
+  parties = new Set();
+  #seats;
+
+  /** @param {string} id @param {string} region @param {number} seats @param {number} until */
+  constructor(id, region, seats, until) {
+    this.id = id;
+    this.region = region;
+    this.until = until;
+    this.#seats = seats;
+  }
+
+  /** @param {Report} report @param {number} until */
+  update({ region, users, count = users.length, away = 0 }, until) {
+    Object.assign(this, { region, users, count, away, until, isNew: false, isPlaced: true });
+  }
+
+  /** The number of users who have a reservation, and have not arrived. */
+  get expected() {
+    let expected = 0;
+    for (const party of this.parties) expected += party.users.filter((user) => !this.users.includes(user)).length;
+    return expected;
+  }
+
+  /** The number of users, except those who have not confirmed their arrival, and so may have cancelled on their way in. */
+  get settled() {
+    let settled = this.count;
+    for (const party of this.parties) settled -= party.users.filter((user) => this.users.includes(user) && !party.isSeated(user)).length;
+    return settled;
+  }
+
+  get isWaitingForAbsent() {
+    return this.away > 0 && !freeSeats(this.#seats, this.count, this.away);
+  }
+
+  /** Reports whether the room can be offered to this many users. @param {number} size @param {number} now */
+  fits(size, now) {
+    return (this.count > 0 || this.isNew) && this.heldUntil <= now && freeSeats(this.#seats, this.count, this.away) - this.expected >= size;
+  }
+
+  /** Reports whether this many users could have company here, once the reservations and disconnections are resolved. @param {number} size */
+  mayFit(size) {
+    return (this.count > 0 || this.parties.size > 0) && this.settled - this.away + size <= this.#seats;
+  }
+
+  /** Whether the room is, or may soon be, of use to a search. @param {number} now */
+  isAlive(now) {
+    return this.parties.size > 0 || this.until > now && (this.isNew || this.mayFit(1));
+  }
+}

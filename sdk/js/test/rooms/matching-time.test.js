@@ -1,0 +1,223 @@
+// How searches end when players cancel, vanish or wait, in fake time.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Room, call, refuse, seats } from "../../rooms/server/rooms.js";
+import { until } from "../clock.js";
+import { Cluster } from "../matchmaking.js";
+import { pass } from "../realtime.js";
+
+/** A game that starts when all seats are taken. */
+const tableFor = (count, options) => class Table extends Room {
+  seats = seats(count, options);
+  state = { players: [] };
+  join() {
+    if (this.user === "novice") return refuse("level-too-low");
+    if (!this.seats.isOpen || this.online.length < count) return;
+    this.state.players = [...this.online].sort();
+    this.seats.close();
+  }
+  view() { return this.state.players; }
+  hang = call(() => new Promise(() => {}));
+  end = call(() => this.delete());
+};
+
+function open(t, count = 2, options = {}) {
+  const cluster = new Cluster({ table: tableFor(count, options) });
+  t.after(() => assert.deepEqual(cluster.errors, []));
+
+  /** Starts a search, whose `room` or `error` is set when it ends. */
+  function search(user, { region, onDial, page = cluster.open(user, { region, onDial }), ...options } = {}) {
+    const player = { page };
+    page.game.table.match(options).then((room) => player.room = room, (error) => player.error = error);
+    return player;
+  }
+  async function seat(user, options) {
+    const player = search(user, options);
+    await until(() => player.room);
+    return player;
+  }
+  return { cluster, search, seat, listed: () => cluster.load("table-match").data.directory.save().map(({ id }) => id) };
+}
+
+const playersOf = (...searches) => searches.map(({ room }) => room?.state.join());
+
+for (const [how, quit] of Object.entries({ cancels: (_, controller) => controller.abort(), closes: (page) => page.game.close(), vanishes: (page) => page.vanish(20_000) })) {
+  test(`a player who ${how} on the way to a room does not keep two others apart`, async (t) => {
+    const { search, seat } = open(t), ann = await seat("ann"), controller = new AbortController();
+    let isOnTheWay = false;
+    const cat = search("cat", { signal: controller.signal, onDial: (name) => isOnTheWay = name !== "table-match" });
+    await until(() => isOnTheWay);
+    quit(cat.page, controller);
+    const bob = search("bob");
+    await pass(3000);
+    assert.deepEqual(playersOf(ann, bob), ["ann,bob", "ann,bob"]);
+  });
+}
+
+test("a player whom the game refuses does not keep two others apart", async (t) => {
+  const { search, seat } = open(t), ann = await seat("ann"), novice = search("novice"), bob = search("bob");
+  await pass(3000);
+  assert.deepEqual([novice.error.code, playersOf(ann, bob)], ["level-too-low", ["ann,bob", "ann,bob"]]);
+});
+
+test("no game starts against a player who has lost the connection", async (t) => {
+  const { search, seat } = open(t), ann = await seat("ann");
+  ann.page.vanish();
+  await pass(30); // the room knows, and the matchmaker does not yet
+  const bob = search("bob"), cat = search("cat");
+  await pass(3000);
+  assert.deepEqual(playersOf(bob, cat), ["bob,cat", "bob,cat"]);
+});
+
+test("a waiting player keeps the seat through a short outage, and meets whoever has arrived meanwhile", async (t) => {
+  const { search, seat } = open(t), ann = await seat("ann");
+  ann.page.vanish();
+  await pass(1000);
+  const bob = search("bob");
+  await pass(4000);
+  ann.page.reappear();
+  await pass(3000);
+  assert.deepEqual(playersOf(ann, bob), ["ann,bob", "ann,bob"]);
+});
+
+test("a room with a disconnected user admits players, except to its last seat", async (t) => {
+  const { search, seat } = open(t, 4), ann = await seat("ann"), ghost = await seat("ghost");
+  ghost.page.vanish();
+  await pass(500);
+  const bob = search("bob");
+  await pass(1000);
+  const cat = search("cat");
+  await pass(3000);
+  assert.deepEqual([bob.room.id, cat.room, ann.room.state], [ann.room.id, undefined, []]);
+
+  await pass(8000);
+  search("dan");
+  await pass(1000);
+  assert.deepEqual(playersOf(cat), ["ann,bob,cat,dan"]);
+});
+
+test("a search never returns to a closed room, although the last search's session lingers", async (t) => {
+  const { cluster, seat } = open(t), lingering = cluster.open("ann").game["table-match"]();
+  await until(() => lingering.state);
+  await seat("bob");
+  const first = await seat("ann");
+  await first.room.close();
+  await pass(200);
+  assert.notEqual((await seat("ann", { page: first.page })).room.id, first.room.id);
+});
+
+test("a search skips a stuck room", async (t) => {
+  const { search, seat } = open(t, 16), ann = await seat("ann");
+  ann.room.hang().catch(() => {});
+  await pass(100);
+  const bob = search("bob");
+  await pass(6000);
+  assert.notEqual(bob.room.id, ann.room.id);
+});
+
+test("a search succeeds although every join is slow", async () => {
+  class Slow extends tableFor(2) {
+    join() { return new Promise((resolve) => setTimeout(resolve, 7000)); }
+  }
+  let room;
+  new Cluster({ table: Slow }).open("ann").game.table.match().then((found) => room = found);
+  await pass(20_000);
+  assert.equal(room.status, "connected");
+});
+
+test("a search times out if the matchmaker is unreachable, or a friend never searches", async (t) => {
+  const { cluster, search } = open(t), page = cluster.open("ann");
+  page.vanish();
+  const searches = [search("ann", { page }), search("bob", { party: ["bob", "cat"] })];
+  await pass(29_000);
+  assert.deepEqual(searches.map(({ error }) => error), [undefined, undefined]);
+  await pass(1001);
+  assert.deepEqual(searches.map(({ error }) => error.name), ["TimeoutError", "TimeoutError"]);
+  assert.match(searches[1].error.message, /every member of a party must search/);
+  assert.deepEqual([...cluster.store.keys()], []);
+});
+
+test("a cancelled search rejects with the signal's reason, and leaves its room", async (t) => {
+  const { cluster, search, seat } = open(t), controller = new AbortController();
+  await seat("ann", { region: "syd" });
+  const bob = search("bob", { signal: controller.signal }), sessions = () => [...cluster.rooms.values()].flatMap((room) => room.sessions.map(({ user }) => user));
+  await pass(2000);
+  assert.deepEqual(sessions().sort(), ["ann", "bob", "bob"]);
+  controller.abort("changed my mind");
+  await pass(500);
+  assert.deepEqual([bob.error, sessions()], ["changed my mind", ["ann"]]);
+});
+
+test("two calls of match share a search, which continues until both are cancelled", async (t) => {
+  const { cluster, search } = open(t), page = cluster.open("ann"), controller = new AbortController();
+  const [first, second, third] = [search("ann", { page, signal: controller.signal }), search("ann", { page }), search("ann", { page })];
+  controller.abort();
+  await pass(1000);
+  assert.deepEqual([first.error.name, second.room.status, second.room === third.room], ["AbortError", "connected", true]);
+});
+
+test("a lone player joins another region after the class's wait, and prefers a neighbor until then", async (t) => {
+  const { search, seat } = open(t, 2, { otherRegionsAfter: 4000 }), ann = await seat("ann", { region: "syd" }), bob = search("bob");
+  await pass(3000);
+  const cat = search("cat");
+  await pass(1000);
+  const dan = search("dan");
+  await pass(3900);
+  assert.deepEqual(playersOf(ann, bob, cat, dan), ["", "bob,cat", "bob,cat", undefined]);
+  await pass(1100);
+  assert.deepEqual(playersOf(ann, dan), ["ann,dan", "ann,dan"]);
+});
+
+test("players who start together in two regions meet, unless the class keeps the regions apart", async (t) => {
+  for (const [otherRegionsAfter, players] of [[undefined, "ann,bob"], [Infinity, ""]]) {
+    const { search } = open(t, 2, { otherRegionsAfter }), searches = [search("ann", { region: "syd" }), search("bob")];
+    await pass(11_000);
+    assert.deepEqual(playersOf(...searches), [players, players]);
+  }
+});
+
+test("a party holds no seats until all of its members search", async (t) => {
+  const { search, seat } = open(t, 3), party = ["bob", "cat"], ann = await seat("ann"), bob = search("bob", { party });
+  await pass(1000);
+  await seat("dan");
+  await seat("eve");
+  const cat = search("cat", { party });
+  await pass(2000);
+  assert.deepEqual([playersOf(ann), bob.room.id], [["ann,dan,eve"], cat.room.id]);
+});
+
+test("a room stays listed while its player waits, even if its reports are slow, and expires once it is gone", async (t) => {
+  const { cluster, seat, listed } = open(t), { room, page } = await seat("ann");
+  for (let second = 0; second < 600; second += 5) {
+    if (second === 300) cluster.delay = () => 15_000;
+    await pass(5000);
+    assert.deepEqual(listed(), [room.id], `after ${second} s`);
+  }
+
+  page.vanish();
+  cluster.crash(`table:${room.id}`);
+  for (let minute = 0; minute < 3; minute++) await pass(60_000);
+  assert.deepEqual([cluster.store.has("table-match"), listed()], [false, []]);
+});
+
+test("one client's calls of find are limited, and leave one listing", async (t) => {
+  const { cluster, listed } = open(t), matchmaker = cluster.open("ann").game["table-match"](), skipped = [];
+  let refusal;
+  (async () => {
+    for (let i = 0; i < 20; i++) skipped.push(await matchmaker.find(skipped));
+    await Promise.all(Array.from({ length: 100 }, () => matchmaker.find([])));
+  })().catch((error) => refusal = error.code);
+  await until(() => refusal);
+  assert.deepEqual([refusal, new Set(skipped).size, listed().length], ["rate-limited", 20, 1]);
+});
+
+test("the size of a room's reports does not depend on its number of users", async (t) => {
+  const { cluster, search } = open(t, 1000), sizes = [];
+  for (let i = 0; i < 200; i++) {
+    const player = search(`user${1000 + i}`);
+    await until(() => player.room);
+    sizes.push(cluster.requests.at(-1).body.length);
+  }
+  assert.ok(sizes[199] <= sizes[50] + 1, `${sizes[50]} and ${sizes[199]} bytes`);
+});
