@@ -93,6 +93,11 @@ export declare class Room<RoomData = any, SessionData = any> {
      */
     keepLoadedUntil(work: PromiseLike<unknown>): void;
     /**
+     * Makes the cluster load the room again if this backend crashes, even if no client returns. It lasts until the room is released, costs two
+     * writes to the routing table, and needs the option `store`. Use `keepLoadedUntil` in `load` to keep such a room while it finishes its work.
+     */
+    wakeAfterCrash(): void;
+    /**
      * Sends an HTTP request to another room, whose handler `request` sees `caller.server`. It travels through the backend's tunnel, so it
      * needs neither a URL nor a secret. Each body has at most 1 MiB. The response is complete, and a redirect is not followed.
      *
@@ -143,6 +148,13 @@ export declare class Room<RoomData = any, SessionData = any> {
      * @returns {T}
      */
     track<T>(name: string, action: () => T, isRefusal?: (result: Awaited<T>) => boolean): T;
+    /**
+     * Runs a synchronous function for a session, such as a player's queued input in a tick, and returns its result. If it blocks the backend
+     * beyond `functionTimeout`, the cluster locks the session's user out of the room, instead of quarantining the room.
+     * @template T @param {Session} session @param {() => T} action
+     * @returns {T}
+     */
+    runFor<T>(session: Session, action: () => T): T;
     /**
      * Starts work that runs outside the room's handlers, and returns its result. If the work blocks the backend beyond `functionTimeout`, it
      * is reported under `name`, and a retry with the same ID throws an error named "BlockingError" instead of running. Other code that

@@ -23,6 +23,7 @@ class Arena extends RealtimeRoom {
   jump = input(() => this.seats.close());
   buy = call(z.string(), (skin) => skin.length);
   tick() { this.post(Scores).add(1); }
+  [Symbol.dispose]() {}
   view() { return this.state; }
 }
 

@@ -1,3 +1,4 @@
+import type { Session } from "../api.js";
 import type { Log } from "../backend.js";
 import type { Handler } from "../handlers.js";
 import type { RoomState } from "./room.js";
@@ -13,6 +14,8 @@ export type Source = {
     origin?: Origin;
     name?: string;
 };
+/** @template T @param {Session} session @param {() => T} action */
+export declare function runFor<T>(session: Session, action: () => T): T;
 /**
  * Returns the limit for the option `functionTimeout`, or undefined if that is off or this runtime cannot enforce it.
  * @param {number | undefined} option @param {Log} log

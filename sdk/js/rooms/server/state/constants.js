@@ -85,6 +85,7 @@ export class Origin {
   /** @param {object} object @param {symbol} room */
   constructor(object, room) {
     const recorded = contents.get(object);
+    /** @type {object} */
     this.object = object;
     /** The room that has added it, or SEVERAL_ROOMS. A constant has none. */
     this.room = recorded ? undefined : room;

@@ -20,6 +20,8 @@ export declare function construct(Class: RoomClass, id: string): Room & import("
  *
  * A class with `static incremental = true` commits only its changes, and a full snapshot occasionally. Use it for large states.
  *
+ * A class may define `[Symbol.dispose]()` to free what its private fields hold, such as a physics world. It runs whenever a room is unloaded.
+ *
  * A class with `static oldestClient = 2` serves clients from version 2 up to its own `version`. `clientVersion()` tells them apart.
  */
 export declare class Room {

@@ -2,14 +2,7 @@ import { FrameStream } from "./frame-stream.js";
 import { Inputs } from "./inputs.js";
 import type { Session } from "@trunkline/backend";
 import type { Host } from "../host/host.js";
-import type { Input } from "../realtime-room.js";
 import type { RealtimeSettings } from "./settings.js";
-export type Use = {
-    name: string;
-    input: Input<unknown>;
-    json: string;
-    session: Session;
-};
 /** The game loop of one real-time room. Each step applies the inputs that are due, runs `tick`, and sends the views. */
 export declare class Simulation {
     #private;

@@ -17,6 +17,7 @@ export declare function commonParts(state: object, other: object): object[];
 export declare function guardConstructor<T>(className: string, shared: object[], construct: () => T): T;
 /** One level of an object, as it was when it was first seen. */
 export declare class Origin {
+    /** @type {object} */
     object: object;
     /** The room that has added it, or SEVERAL_ROOMS. A constant has none. */
     room: symbol | undefined;
