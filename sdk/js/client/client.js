@@ -7,7 +7,7 @@ import { claimsOf, login, logout, remembered, userOf } from "./remember.js";
 import { quotaError, uniqueID } from "./runtime.js";
 import { staggered } from "./stagger.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
-import { CLOSE_TIME, COST, DATAGRAM, LARGEST, MAX_TOKEN, STABLE, STRIDE } from "./limits.js";
+import { CLOSE_TIME, COST, DATAGRAM, LARGEST, MAX_TOKEN, OPEN_TIME, REOPEN_TIME, STABLE, STRIDE } from "./limits.js";
 /** @typedef {import("./api.js").App} App */
 /** @typedef {import("./codec.js").Frame} Frame */
 /** @typedef {import("./events.js").Events} Events */
@@ -326,8 +326,9 @@ export class Room {
   /** Opens a connection to the node that answers first. @param {string[]} nodes */
   #open(nodes) {
     const { app, unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
+    const timeout = this.#joined ? REOPEN_TIME : OPEN_TIME;
     /** @param {string} node */
-    const open = async (node) => unreliable && await openWebTransport(node, app, signal, certificateHash) || openWebSocket(node, app, WebSocket, signal);
+    const open = async (node) => unreliable && await openWebTransport(node, app, signal, certificateHash, timeout) || openWebSocket(node, app, WebSocket, signal);
     return staggered(nodes, open, (pipe) => pipe.close());
   }
 

@@ -16,5 +16,6 @@ export const MOVABLE = 1; // as a heartbeat's size, it asks whether the session 
 export const BATCH = 32, SMALL = 1024; // a write is due at this many frames, or after a larger frame. That keeps it below 64 KiB
 
 export const OPEN_TIME = 5000; // timeout for opening a connection
+export const REOPEN_TIME = 1000; // the same for WebTransport after the first join, because blocked UDP may be what broke the connection
 export const MAX_DATAGRAMS = 64; // queue limit while the network is blocked
 export const AVOID_TIME = 300_000; // how long to skip WebTransport after two failures, since browsers delay further attempts

@@ -20,12 +20,12 @@ import { AVOID_TIME, MAX_DATAGRAMS, OPEN_TIME } from "./limits.js";
  * Waits until a connection is open. Closes it if that takes too long, or if the client leaves meanwhile.
  * @template T @param {Promise<T>} opened @param {{ close(): void }} connection @param {AbortSignal} signal
  */
-async function open(opened, connection, signal) {
+async function open(opened, connection, signal, timeout = OPEN_TIME) {
   /** @type {() => void} */
   let giveUp = () => {};
   /** @type {Promise<never>} */
   const late = new Promise((_, reject) => giveUp = () => reject(new Error("The node does not answer")));
-  const timer = setTimeout(giveUp, OPEN_TIME);
+  const timer = setTimeout(giveUp, timeout);
   signal.addEventListener("abort", giveUp);
   if (signal.aborted) giveUp();
   try {
@@ -71,17 +71,17 @@ let failures = 0, avoidUntil = 0, /** @type {Promise<any>} */ attempt = Promise.
 /**
  * Opens a WebTransport session, one attempt at a time. Returns undefined if the browser or the node lacks support, and for five
  * minutes after two failures.
- * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash]
+ * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash] @param {number} [timeout] for the handshake
  * @returns {Promise<Pipe | undefined>}
  */
-export async function openWebTransport(node, app, signal, hash) {
+export async function openWebTransport(node, app, signal, hash, timeout) {
   if (!globalThis.WebTransport || Date.now() < avoidUntil) return;
   const answer = await fetch(node + "/webtransport.json", { signal: timeoutSignal(OPEN_TIME) }).catch(() => {});
   if (!answer) return; // an unreachable node does not count as a WebTransport failure, and delays no other attempt
   return attempt = attempt.then(async () => {
     if (Date.now() < avoidUntil) return;
     try {
-      const pipe = await tryWebTransport(node, app, signal, answer, hash);
+      const pipe = await tryWebTransport(node, app, signal, answer, hash, timeout);
       failures = 0;
       return pipe;
     } catch {
@@ -92,10 +92,10 @@ export async function openWebTransport(node, app, signal, hash) {
 
 /**
  * Opens a session. `answer` holds the node's WebTransport URL and, in development, its certificate hash.
- * @param {string} node @param {string} app @param {AbortSignal} signal @param {Response} answer @param {string} [hash]
+ * @param {string} node @param {string} app @param {AbortSignal} signal @param {Response} answer @param {string} [hash] @param {number} [timeout]
  * @returns {Promise<Pipe>}
  */
-async function tryWebTransport(node, app, signal, answer, hash) {
+async function tryWebTransport(node, app, signal, answer, hash, timeout) {
   if (!answer.ok) throw new Error(); // the caller falls back to a WebSocket
   const json = await answer.json();
   hash ??= json.certificateHash;
@@ -108,7 +108,7 @@ async function tryWebTransport(node, app, signal, answer, hash) {
     const both = await session.createBidirectionalStream(), /** @type {any} */ out = session.datagrams;
     // Safari has only `createWritable`, and older browsers have only `writable`.
     return [both, both.writable.getWriter(), (out.createWritable?.() ?? out.writable).getWriter()];
-  }), session, signal);
+  }), session, signal, timeout);
   let waiting = 0;
   /** @type {Pipe} */
   const pipe = {
