@@ -13,6 +13,12 @@ const DRAIN_MS = 5000;
 /** @param {string | Uint8Array} data @returns {Down} */
 const parse = (data) => typeof data !== "string" && data[0] === FRAME ? {} : JSON.parse(`${data}`);
 
+/** WebKit's WebTransport is reported to stall after 16 MiB (WebKit bug 319818). Chromium names AppleWebKit too, and only it names Chrome. */
+export function isWebKit() {
+  const agent = globalThis.navigator?.userAgent ?? "";
+  return agent.includes("AppleWebKit/") && !agent.includes("Chrome/");
+}
+
 /**
  * Holds a room's current session, and replaces its WebSocket with WebTransport once that works. Starting with WebTransport would delay
  * every join, and by 5 s on a network that blocks UDP. The room sends each event to the old session until it answers the new one's sync.
