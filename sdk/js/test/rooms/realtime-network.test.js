@@ -163,6 +163,55 @@ test("an own entity with many moving parts still teleports without a glide", asy
   assert.deepEqual([...new Set(places)], [0, 300]);
 });
 
+test("an own entity that wraps around the world is never drawn in between, even on its first step or at a corner", async (t) => {
+  const fly = (ship) => Object.assign(ship, { x: (ship.x + 990) % 1000, y: (ship.y + 990) % 1000 });
+  for (const start of [{ x: 0, y: 0 }, { x: 100, y: 110 }]) {
+    class Torus extends Field {
+      join() { this.state.players.ann = { ...start }; }
+      walk = input(() => void fly(this.state.players.ann));
+    }
+    const ann = await new World(t, Torus).join("ann"), frame = smooth(ann, { interpolate: ["x", "y"], own: (view) => view.players.ann, predict: { walk: fly } });
+    const places = (await render(frame, 1000, () => ({ walk: true }))).flatMap(({ players }) => Object.values(players.ann));
+    assert.ok(places.every((place) => place <= 110 || place >= 790) && places.at(-1) > 790, places.join());
+  }
+});
+
+const CAR = { x: 500, wheels: 4 }, HERO = { x: 480, legs: 2 };
+const bodies = { "a record": { 0: CAR, 1: HERO }, "a list": [CAR, HERO], "a list with IDs": [{ ...CAR, id: "car" }, { ...HERO, id: "hero" }] };
+for (const [name, both] of Object.entries(bodies)) {
+  test(`when the player gets another entity of ${name}, each is drawn as itself and in its place`, async (t) => {
+    class Street extends Field {
+      join() { Object.assign(this.state, { bodies: structuredClone(both), own: 0 }); }
+      walk = input(z.number(), (speed) => walk(this.state.bodies[this.state.own], speed));
+    }
+    const ann = await new World(t, Street).join("ann");
+    const frame = smooth(ann, { interpolate: ["x"], own: (view) => view.bodies[view.own], predict: { walk } });
+    await render(frame, 500, () => ({ walk: 10 }));
+    const parked = (await render(frame, 1000)).at(-1).bodies;
+    void ann.edit({ own: 1 });
+    for (const view of await render(frame, 500)) assert.deepEqual(view.bodies, parked);
+    assert.ok((await render(frame, 100, () => ({ walk: 10 }))).at(-1).bodies[1].x > HERO.x);
+  });
+}
+
+test("the own entity stays predicted while a list without IDs shrinks", async (t) => {
+  class Queue extends Field {
+    join() { this.state.players = [{ name: "bob", x: 0 }, { name: "ann", x: 0 }]; }
+    walk = input(z.number(), (speed) => walk(this.state.players.at(-1), speed));
+    tick() { if (++this.state.ticks === 20) this.state.players.shift(); }
+  }
+  const own = (view) => view.players.at(-1), frame = smooth(await new World(t, Queue).join("ann"), { interpolate: ["x"], own, predict: { walk } });
+  const steps = stepsOf((await render(frame, 2000, () => ({ walk: 10 }))).map((view) => own(view).x)).slice(5);
+  assert.ok(steps.every((step) => step > 2 && step < 4.5), steps.map(Math.round).join());
+});
+
+test("a user's tabs take turns, so that an idle one leaves inputs for the other", async (t) => {
+  const world = new World(t, Field), idle = smooth(await world.join("ann")), active = smooth(await world.join("ann"));
+  await Promise.all([render(idle, 5000, () => ({ walk: 0 })), render(active, 5000, () => ({ walk: 1 }))]);
+  const { x } = world.state.players.ann;
+  assert.ok(x >= 45 && x <= 55, `${x} inputs in 100 ticks`);
+});
+
 test("entities in a list are followed by ID while others spawn and vanish", async (t) => {
   class Guns extends Field {
     tick() {

@@ -5,11 +5,10 @@ import { InputClock } from "./input-clock.js";
 import { InputSender, checkInputs } from "./input-sender.js";
 import { UpgradableSession } from "./upgrade.js";
 /** @import { Down } from "../../shared/protocol.js" */
+/** @import { TimedView } from "../../shared/realtime/blend.js" */
 /** @import { StreamStart } from "../../shared/realtime/protocol.js" */
 /** @import { Connection, Link } from "../link.js" */
 /** @import { OpenSession } from "./upgrade.js" */
-
-/** A view, and the room's tick at which it was current. @typedef {{ view: unknown, tick: number }} TimedView */
 
 /** @type {WeakMap<Link, RealtimeConnection>} */
 const connections = new WeakMap();
@@ -155,7 +154,10 @@ export class RealtimeConnection {
     const { header, view } = frame, isOversized = bytes.length > MAX_UNRELIABLE; // the room waits for its acknowledgement
     this.tick = header.tick;
     this.inputs.acknowledge(header);
-    if (isOversized || header.tick - this.#tickOfLastPacket > this.settings.inputsPerPacket + 1) this.#sendPacket(isOversized);
+    this.clock.backlog.observe(this.settings, header);
+    const mayBeLost = this.clock.isBlocked && this.inputs.pending.length > 0 && header.received < this.inputs.newest; // no new input would repeat them
+    const quietTicks = mayBeLost ? 0 : this.settings.inputsPerPacket + 1;
+    if (isOversized || header.tick - this.#tickOfLastPacket > quietTicks) this.#sendPacket(isOversized);
     this.#link.receive("", { view });
     this.#announce(view);
   }

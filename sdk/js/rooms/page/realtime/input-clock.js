@@ -1,11 +1,12 @@
+import { Backlog } from "./backlog.js";
 import { checkInputs } from "./input-sender.js";
 /** @import { StreamStart } from "../../shared/realtime/protocol.js" */
 /** @import { InputSender } from "./input-sender.js" */
 
 /** After a longer break, as in a hidden tab, the missed inputs are skipped. */
 const MAX_CATCH_UP_TICKS = 4;
-/** How much longer a tick lasts for a client whose inputs pile up in the room. */
-const SLOWDOWN = 1.25;
+/** The clock adds no input while the room has yet to apply this much time's worth, and a packet. */
+const MAX_AHEAD_MS = 1000;
 /** A render loop that has not run for this long no longer drives the clock. */
 const IDLE_LOOP_MS = 200;
 
@@ -13,13 +14,17 @@ const IDLE_LOOP_MS = 200;
 export class InputClock {
   /** When the next tick's inputs are due, on the clock of `performance.now`. */
   dueAt = -Infinity;
-  /** The time from the last tick's inputs to the next. */
-  interval = 1;
+  /** Counts the clock's ticks. */
+  ticks = 0;
+  /** Whether the last tick had to wait for the room. */
+  isBlocked = false;
+  backlog = new Backlog();
   #inputs;
   #send;
   /** The inputs that were sent one by one, until the next tick. @type {Record<string, unknown> | undefined} */
   #staged;
   #loopRanAt = -Infinity;
+  #time = NaN;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
@@ -61,10 +66,13 @@ export class InputClock {
   #addDue({ tickEvery, inputsPerPacket }, now, held) {
     const inputs = this.#inputs, isHeld = Object.values(held ?? {}).some((value) => value !== undefined);
     let mustSend = !isHeld;
+    this.dueAt += this.backlog.pause(Math.max(now - this.#time || 0, 0), inputs.newest);
+    this.#time = now;
     if (now - this.dueAt > MAX_CATCH_UP_TICKS * tickEvery) this.dueAt = now;
-    for (; this.dueAt <= now; this.dueAt += this.interval) {
-      this.interval = inputs.backlog > inputsPerPacket + 2 ? SLOWDOWN * tickEvery : tickEvery;
-      if (!isHeld && !this.#staged || inputs.isFull) continue;
+    for (; this.dueAt <= now; this.dueAt += tickEvery) {
+      this.ticks++;
+      this.isBlocked = inputs.isFull || inputs.pending.length >= MAX_AHEAD_MS / tickEvery + inputsPerPacket;
+      if (!isHeld && !this.#staged || this.isBlocked) continue;
       inputs.add(checkInputs({ ...held, ...this.#staged }));
       mustSend ||= Boolean(this.#staged);
       this.#staged = undefined;

@@ -19,11 +19,10 @@ export function checkInputs(values) {
 export class InputSender {
   /** Oldest first. @type {Numbered[]} */
   pending = [];
-  /** How many inputs wait in the room's queue. */
-  backlog = 0;
   /** How many inputs are in no packet yet. */
   unsent = 0;
-  #count = 0;
+  /** The number of the last input. */
+  newest = 0;
   #limit = 0;
   /** The newest input that the room is known to have. @type {Numbered | undefined} */
   #base;
@@ -42,7 +41,7 @@ export class InputSender {
 
   /** @param {Record<string, unknown>} values from `checkInputs` */
   add(values) {
-    this.pending.push({ number: ++this.#count, values });
+    this.pending.push({ number: ++this.newest, values });
     this.unsent++;
   }
 
@@ -50,7 +49,6 @@ export class InputSender {
   acknowledge({ applied, received }) {
     if (received !== this.#base?.number) this.#base = this.pending.find(({ number }) => number === received);
     this.pending = this.pending.filter(({ number }) => number > applied);
-    this.backlog = received && received - applied;
   }
 
   /** Returns the next packet, which is valid until the next call. @param {number} stream @param {number} frame */

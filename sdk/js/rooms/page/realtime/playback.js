@@ -1,8 +1,7 @@
-/** @import { Blender } from "./blend.js" */
-/** @import { TimedView } from "./connection.js" */
+/** @import { Blender, TimedView } from "../../shared/realtime/blend.js" */
 
-/** The playhead closes its distance to the room's clock at about this time constant, so that jitter does not show. */
-const DRIFT_MS = 400;
+/** The playhead closes its distance to the room's clock with the longer of these time constants, so that jitter does not show. */
+const DRIFT_MS = 400, DRIFT_TICKS = 5;
 /** The playhead jumps if it is this far behind, as after the tab was hidden. */
 const MAX_LAG_MS = 500;
 
@@ -12,6 +11,12 @@ export class Playback {
   #views = [];
   /** In ticks. */
   #playhead = -Infinity;
+  /** Whether the playhead has run out of views, and waits for its delay to build up again. */
+  #isBuffering = false;
+  /** How long ago the newest tick arrived. */
+  #age = 0;
+  /** When that was, on the clock of `performance.now`, until the next picture. @type {number | undefined} */
+  #arrivedAt;
   #time = NaN;
   #blender;
 
@@ -22,22 +27,30 @@ export class Playback {
 
   /** A tick that is not later replaces the views from there on, as after a failover. @param {TimedView} timed @param {number} keptTicks */
   add(timed, keptTicks) {
+    if (timed.tick !== this.#views.at(-1)?.tick) this.#arrivedAt = performance.now();
     this.#views = [...this.#views.filter(({ tick }) => tick < timed.tick && tick >= timed.tick - keptTicks), timed];
   }
 
-  /** @param {number} now @param {number} tickEvery @param {number} delay @returns {{ view: unknown, from: unknown }} `from` is the view before blending */
+  /** @param {number} now @param {number} tickEvery @param {number} delay @returns {{ view: unknown, from: unknown, tick: number }} `from` is the view before blending */
   advance(now, tickEvery, delay) {
     const views = this.#views, newest = views[views.length - 1].tick, elapsed = Math.max(now - this.#time || 0, 0);
-    const target = newest + 0.5 - delay / tickEvery, running = this.#playhead + elapsed / tickEvery; // the newest view is half a tick old on average
-    const isLost = target - running > MAX_LAG_MS / tickEvery || this.#playhead > newest;
-    const playhead = isLost ? target : running + (target - running) * Math.min(elapsed / DRIFT_MS, 1);
-    this.#playhead = Math.min(Math.max(playhead, views[0].tick), newest);
+    this.#age = this.#arrivedAt === undefined ? this.#age + elapsed : Math.min(performance.now() - this.#arrivedAt, elapsed);
+    this.#arrivedAt = undefined;
     this.#time = now;
 
-    const i = views.findLastIndex(({ tick }) => tick <= this.#playhead), [before, from, to, after] = [views[i - 1], views[i], views[i + 1], views[i + 2]];
-    if (!to) return { view: from.view, from: from.view };
-    const span = to.tick - from.tick;
-    const time = { share: (this.#playhead - from.tick) / span, before: (from.tick - before?.tick) / span, after: (after?.tick - to.tick) / span };
-    return { view: this.#blender.blend(from.view, to.view, { before: before?.view, after: after?.view }, time), from: from.view };
+    const target = newest + (this.#age - delay) / tickEvery, previous = this.#playhead;
+    const playhead = previous > newest ? target : this.#follow(target, elapsed, tickEvery);
+    this.#playhead = Math.min(Math.max(playhead, views[0].tick), newest);
+    this.#isBuffering = this.#playhead === newest || this.#playhead !== playhead || this.#isBuffering && target < previous;
+    return { ...this.#blender.sample(views, this.#playhead), tick: this.#playhead };
+  }
+
+  /** Returns the playhead's next position, which is never an earlier one. @param {number} target @param {number} elapsed @param {number} tickEvery */
+  #follow(target, elapsed, tickEvery) {
+    if (this.#isBuffering && target < this.#playhead) return this.#playhead;
+    const running = this.#playhead + elapsed / tickEvery;
+    if (target - running > MAX_LAG_MS / tickEvery) return target;
+    const pull = Math.min(elapsed / Math.max(DRIFT_MS, DRIFT_TICKS * tickEvery), 1);
+    return Math.max(running + (target - running) * pull, this.#playhead);
   }
 }

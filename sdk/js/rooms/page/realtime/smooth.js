@@ -1,8 +1,11 @@
-import { Blender, isObject, mapParts } from "./blend.js";
+import { Blender } from "../../shared/realtime/blend.js";
 import { RealtimeConnection } from "./connection.js";
+import { isSameEntity, placeOf, replace } from "./places.js";
 import { Playback } from "./playback.js";
 import { Prediction } from "./prediction.js";
+/** @import { TimedView } from "../../shared/realtime/blend.js" */
 /** @import { Handle, SmoothOptions, Smoothed } from "../../shared/types.js" */
+/** @import { Place } from "./places.js" */
 
 const OPTIONS = ["interpolate", "angles", "delay", "own", "predict"];
 const MIN_DELAY_MS = 100;
@@ -30,8 +33,10 @@ export function smooth(room, options = {}) {
   /** @type {unknown} */
   let newest;
   let isReconciled = false;
+  /** Where the predicted entity is in the newest view. @type {Place | undefined} */
+  let predictedPlace;
 
-  /** @param {import("./connection.js").TimedView} timed */
+  /** @param {TimedView} timed */
   function add(timed) {
     const tickEvery = connection.settings?.tickEvery ?? 1;
     playback.add(timed, (delayOf(tickEvery) + KEPT_MS) / tickEvery + 2);
@@ -43,44 +48,24 @@ export function smooth(room, options = {}) {
   if (room.state !== undefined) add({ view: room.state, tick: connection.tick });
 
   return (now, inputs) => {
-    const { settings, clock } = connection, { dueAt } = clock;
+    const { settings, clock } = connection, { ticks } = clock;
     if (!settings || newest === undefined) return room.state;
     if (!Number.isFinite(now)) throw new TypeError("pass the frame's time first, as in requestAnimationFrame((now) => draw(frame(now)))");
     connection.advance(now, inputs);
     const { view, from } = playback.advance(now, settings.tickEvery, delayOf(settings.tickEvery));
     if (!own || !predict) return /** @type {any} */ (view);
 
-    const { pending } = connection.inputs, remaining = Math.min(Math.max((clock.dueAt - now) / clock.interval, 0), 1);
-    if (!isReconciled) prediction.reconcile(own(/** @type {any} */ (newest)), pending);
-    isReconciled = true;
-    const predicted = prediction.advance(now, pending, remaining, clock.dueAt !== dueAt), shown = own(/** @type {any} */ (from));
-    const path = predicted && isObject(shown) ? pathTo(shown, from) : undefined;
-    return path ? replace(view, path, predicted) : view;
+    const { pending } = connection.inputs, remaining = Math.min(Math.max((clock.dueAt - now) / settings.tickEvery, 0), 1);
+    if (!isReconciled) {
+      const place = placeOf(own(/** @type {any} */ (newest)), newest);
+      prediction.reconcile(place?.entity, pending, isSameEntity(place, predictedPlace));
+      predictedPlace = place;
+      isReconciled = true;
+    }
+    const predicted = prediction.advance(now, pending, remaining, clock.ticks !== ticks);
+
+    // When the player gets another entity, the picture still shows the previous one as their own for a moment.
+    const shown = placeOf(own(/** @type {any} */ (from)), from);
+    return shown && isSameEntity(shown, predictedPlace) ? replace(view, shown.path, predicted) : view;
   };
-}
-
-/** @type {WeakMap<object, { root: unknown, path: string[] | undefined }>} */
-const paths = new WeakMap();
-
-/** @param {object} part @param {unknown} root */
-function pathTo(part, root) {
-  let known = paths.get(part);
-  if (!known || known.root !== root) paths.set(part, known = { root, path: search(part, root) });
-  if (!known.path) throw new TypeError("own must return an object of the view itself, such as view.players[game.user], and not a copy");
-  return known.path;
-}
-
-/** Searches level by level, because an entity is rarely as deep as a map's tiles. @param {object} part @param {unknown} root */
-function search(part, root) {
-  /** @type {{ value: unknown, path: string[] }[]} */
-  const queue = [{ value: root, path: [] }];
-  for (const { value, path } of queue) {
-    if (value === part) return path;
-    for (const [key, child] of Object.entries(isObject(value) ? value : {})) if (isObject(child)) queue.push({ value: child, path: [...path, key] });
-  }
-}
-
-/** @param {unknown} container @param {string[]} path @param {unknown} value @returns {any} */
-function replace(container, path, value) {
-  return path.length ? mapParts(container, (part, key) => String(key) === path[0] ? replace(part, path.slice(1), value) : part) : value;
 }

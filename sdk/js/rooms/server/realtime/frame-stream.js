@@ -41,9 +41,9 @@ export class FrameStream {
   /** Whether the client should get the frame of this tick. */
   get isReady() {
     if (this.#oversized > (this.#base?.number ?? 0)) return false;
-    const { tick, settings } = this.#simulation, frames = this.#unacknowledged, maxLag = Math.max(MAX_LAG_MS / settings.tickEvery, 4);
+    const { tick, settings } = this.#simulation, frames = this.#unacknowledged, maxGap = MAX_LAG_MS / settings.tickEvery;
     const lag = frames.length ? tick - frames[0].tick : 0;
-    return lag <= maxLag || tick - frames[frames.length - 1].tick >= Math.min(lag / 4, maxLag);
+    return lag <= Math.max(maxGap, 4) || tick - frames[frames.length - 1].tick >= Math.min(lag / 4, maxGap);
   }
 
   /** Returns the fields of the JSON message that starts the stream. @param {unknown} view */

@@ -16,6 +16,8 @@ import { entryOf } from "../views/shared-parts.js";
 
 /** How much lost time late inputs may make up for. */
 const CATCH_UP_MS = 250;
+/** A queue that has not been empty for this long holds more inputs than jitter calls for. */
+const STANDING_MS = 400;
 /** How many of a user's queues are kept beyond those that have a session. */
 const MAX_IDLE_QUEUES = 4;
 
@@ -27,6 +29,10 @@ export class InputQueue {
   waiting = [];
   /** The session that has synced last for the client. @type {Session | undefined} */
   session;
+  /** The last tick in which the queue got its turn. */
+  servedAt = 0;
+  /** The last tick after which no input was waiting. */
+  emptyAt = 0;
   #newest;
   #limit;
   /** A ring of the recent inputs, as bases for deltas. @type {({ number: number, value: unknown } | undefined)[]} */
@@ -86,12 +92,18 @@ function sizeOf(value, limit) {
   return size;
 }
 
+/** A user's tabs take turns. @param {Map<string, InputQueue>} queues */
+function inTurn(queues) {
+  return queues.size > 1 ? [...queues.values()].sort((a, b) => a.servedAt - b.servedAt) : queues.values();
+}
+
 /** All inputs of a room. A user's tabs share one input per tick, so that neither more tabs nor faster sending gains anything. */
 export class Inputs {
   /** @type {Map<string, Player>} */
   #players = new Map();
   #settings;
   #limit;
+  #tick = 0;
 
   /** @param {RealtimeSettings} settings @param {SavedInputs} saved */
   constructor(settings, saved) {
@@ -119,16 +131,20 @@ export class Inputs {
     const { tickEvery, inputsPerPacket } = this.#settings;
     /** @type {QueuedInput[]} */
     const due = [];
+    const tick = ++this.#tick, standingTicks = Math.max(STANDING_MS / tickEvery, inputsPerPacket);
     for (const [user, player] of this.#players) {
       if (!online.has(user)) {
         this.#players.delete(user);
         continue;
       }
       if (player.credit < Math.max(CATCH_UP_MS / tickEvery, 1)) player.credit++;
-      for (const queue of player.queues.values()) {
-        const wanted = Math.min(queue.waiting.length > inputsPerPacket + 1 ? 2 : 1, queue.waiting.length, player.credit);
+      for (const queue of inTurn(player.queues)) {
+        const isBehind = queue.waiting.length > inputsPerPacket + 1 || tick - queue.emptyAt > standingTicks;
+        const wanted = Math.min(isBehind ? 2 : 1, queue.waiting.length, player.credit);
         for (let i = 0; i < wanted; i++) due.push(queue.take());
         player.credit -= wanted;
+        if (wanted) queue.servedAt = tick;
+        if (!queue.waiting.length) queue.emptyAt = tick;
       }
     }
     return due;

@@ -1,7 +1,9 @@
 // Interpolates between two views, without knowing which of their parts are entities.
 
+/** A view, and the room's tick at which it was current. @typedef {{ view: unknown, tick: number }} TimedView */
+
 /** A step counts as a teleport if it is this many times as long as the steps before and after it. */
-const TELEPORT_FACTOR = 4;
+export const TELEPORT_FACTOR = 4;
 
 /** @param {unknown} value @returns {value is Record<string, any>} */
 export const isObject = (value) => typeof value === "object" && value !== null;
@@ -36,6 +38,19 @@ export class Blender {
     this.#angles = angles;
   }
 
+  /**
+   * Returns the view at a point between two ticks, and the view before that point.
+   * @param {TimedView[]} views oldest first @param {number} at in ticks, and not before the first view
+   * @returns {{ view: unknown, from: unknown }}
+   */
+  sample(views, at) {
+    const i = views.findLastIndex(({ tick }) => tick <= at), [before, from, to, after] = [views[i - 1], views[i], views[i + 1], views[i + 2]];
+    if (!to) return { view: from.view, from: from.view };
+    const span = to.tick - from.tick;
+    const time = { share: (at - from.tick) / span, before: (from.tick - before?.tick) / span, after: (after?.tick - to.tick) / span };
+    return { view: this.blend(from.view, to.view, { before: before?.view, after: after?.view }, time), from: from.view };
+  }
+
   /** Returns the largest difference between two entities' interpolated fields, at any depth. @param {any} a @param {any} b @returns {number} */
   distance(a, b, isLinear = false) {
     if (a === b) return 0;
@@ -58,6 +73,18 @@ export class Blender {
     if (!isObject(base)) return base;
     return mapParts(base, (part, key) => (
       this.shift(part, counterpart(base, key, from), counterpart(base, key, to), share, Array.isArray(base) ? field : String(key))
+    ));
+  }
+
+  /**
+   * Returns `from`, in which each linear field that is more than `limit` away from `to` has already arrived.
+   * @param {any} from @param {any} to @param {number} limit @returns {any}
+   */
+  skipJumps(from, to, limit, isLinear = false) {
+    if (typeof from === "number" && typeof to === "number") return isLinear && Math.abs(to - from) > limit ? to : from;
+    if (!isObject(from)) return from;
+    return mapParts(from, (part, key) => (
+      this.skipJumps(part, counterpart(from, key, to), limit, Array.isArray(from) ? isLinear : this.#linear.includes(String(key)))
     ));
   }
 
