@@ -21,7 +21,7 @@ export declare function openWebSocket(node: string, app: string, Socket: typeof 
 /**
  * Opens a WebTransport session, one attempt at a time. Returns undefined if the browser or the node lacks support, and for five
  * minutes after two failures.
- * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash]
+ * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash] @param {number} [timeout] for the handshake
  * @returns {Promise<Pipe | undefined>}
  */
-export declare function openWebTransport(node: string, app: string, signal: AbortSignal, hash?: string): Promise<Pipe | undefined>;
+export declare function openWebTransport(node: string, app: string, signal: AbortSignal, hash?: string, timeout?: number): Promise<Pipe | undefined>;

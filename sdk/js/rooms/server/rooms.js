@@ -8,6 +8,7 @@ export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
 export { caller, clientVersion, isSpectator, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
+export { lagCompensation } from "./lag-compensation.js";
 export { RealtimeRoom, input } from "./realtime-room.js";
 export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./host/run.js";
@@ -24,6 +25,7 @@ export { task } from "./task.js";
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
 /** @typedef {import("./seats.js").SeatOptions} SeatOptions */
+/** @typedef {import("./lag-compensation.js").LagCompensationOptions} LagCompensationOptions */
 /** @typedef {import("./seats.js").Seats} Seats */
 /** @typedef {import("./spectators.js").Spectators} Spectators */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */

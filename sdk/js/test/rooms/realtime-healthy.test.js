@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { z } from "zod";
+import { smooth } from "../../rooms/page/play.js";
 import { RealtimeRoom, input } from "../../rooms/server/rooms.js";
-import { World, pass } from "../realtime.js";
+import { World, pass, render } from "../realtime.js";
 
 const fieldOf = (tickEvery) => class extends RealtimeRoom {
   tickEvery = tickEvery;
@@ -45,3 +46,16 @@ test("a distant client that loses packets and sends no inputs still gets a frame
   await pass(30_000);
   assert.deepEqual([sent.length - frames, world.state.ticks - ticks], [600, 600]);
 });
+
+for (const tickEvery of [16, 50, 200]) {
+  test(`jitter does not slow a client's input clock, with a tick of ${tickEvery} ms`, async (t) => {
+    let inputs = 0;
+    class Counter extends fieldOf(tickEvery) {
+      walk = input(() => void inputs++);
+    }
+    const world = new World(t, Counter, { delay: 60, jitter: 40, loss: 0.02 }), frame = smooth(await world.join("ann"));
+    await render(frame, 20_000, () => ({ walk: true }));
+    const ticks = 20_000 / tickEvery;
+    assert.ok(inputs >= 0.98 * ticks, `${inputs} inputs in ${ticks} ticks`);
+  });
+}

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import WebSocket from "ws";
 import { z } from "zod";
 import { connect } from "../../rooms/page/client.js";
-import { RealtimeRoom, Room, call, event, handlersOf, input, kick, refuse, task } from "../../rooms/server/rooms.js";
+import { RealtimeRoom, Room, call, event, handlersOf, input, kick, lagCompensation, refuse, task } from "../../rooms/server/rooms.js";
 import { describeBuiltins, gatedBucket, start, when } from "../typed.js";
 
 const FIRST = { trail: [] }, ITEM = { uses: [] };
@@ -54,6 +54,23 @@ test("each tick applies one input of every user, and views are personal and roun
   assert.deepEqual([ann.state.players, ann.state.me, bob.state.me], [{ ann: { x: 1.3 }, bob: { x: 0, hasJumped: true } }, "ann", "bob"]);
   await tick(3);
   assert.deepEqual([bob.state.ticks, bob.state.players.ann.x, await game.do("arena", "1", ({ state }) => state.players.ann.x)], [4, 3.3, 3.26]);
+});
+
+test("with lag compensation, a test's input sees the state in which it was sent, and other functions see the present", async (t) => {
+  class Race extends RealtimeRoom {
+    state = { car: { x: 0 }, photos: [] };
+    asSeen = lagCompensation();
+    view() { return this.state; }
+    tick() { this.state.car.x++; }
+    snap = input(() => void this.state.photos.push(this.asSeen().car));
+    isPresent = call(() => this.asSeen() === this.state);
+  }
+  const game = await start(t, { race: Race }), ann = game.as("ann").race("1");
+  await ann.joined;
+  await game.tick("race", "1", 5);
+  for (let i = 0; i < 2; i++) ann.snap();
+  await game.tick("race", "1", 3);
+  assert.deepEqual([ann.state, await ann.isPresent()], [{ car: { x: 8 }, photos: [{ x: 5 }, { x: 5 }] }, true]);
 });
 
 test("an input before the first view is dropped without an error", async (t) => {

@@ -1,6 +1,6 @@
 // Each line with a comment "error:" must fail with that text.
 
-import { RealtimeRoom, Room, call, input, seats, spectators } from "@trunkline/rooms";
+import { RealtimeRoom, Room, call, input, lagCompensation, seats, spectators } from "@trunkline/rooms";
 import { connect, networkOf, smooth, watchRoom } from "@trunkline/rooms/play";
 import { z } from "zod";
 
@@ -21,6 +21,12 @@ class Arena extends RealtimeRoom {
   state = { blobs: {} as Record<string, Blob>, mode: this.seats.key };
   steer = input(Stick, (stick) => move(this.state.blobs[this.user], stick));
   jump = input(() => this.seats.close());
+  asSeen = lagCompensation({ interpolate: ["x", "y"] });
+  poke = input(z.string(), (user) => {
+    this.state.blobs[user].x = this.asSeen().blobs[user].x;
+    this.asSeen().blobs[user].x = 0; // error: read-only property
+    return this.asSeen().blobs[user].z; // error: Property 'z' does not exist
+  });
   buy = call(z.string(), (skin) => skin.length);
   tick() { this.post(Scores).add(1); }
   [Symbol.dispose]() {}

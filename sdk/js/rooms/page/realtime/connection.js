@@ -1,4 +1,4 @@
-import { FRAME, MAX_UNRELIABLE } from "../../shared/realtime/protocol.js";
+import { FRAME, MAX_UNRELIABLE, timeKeyOf } from "../../shared/realtime/protocol.js";
 import { linksOfHandles } from "../game.js";
 import { FrameDecoder } from "./frames.js";
 import { InputClock } from "./input-clock.js";
@@ -22,6 +22,8 @@ export class RealtimeConnection {
   onView = new Set();
   clock = new InputClock(this.inputs, () => this.#sendPacket());
   tick = 0;
+  /** The tick of the last picture, if `smooth` draws them. It can have a fraction. @type {number | undefined} */
+  shownTick;
   #link;
   #session;
   #options;
@@ -90,8 +92,9 @@ export class RealtimeConnection {
   input(name, value) {
     if (!this.settings || !this.isInput(name)) return false;
     if (!this.#maySend) return true;
-    if (this.#options.isStepped) this.#sendStepped({ [name]: value ?? null });
-    else this.clock.stage(this.settings, name, value ?? null);
+    const values = { [name]: value ?? null };
+    if (this.#options.isStepped) this.#sendStepped(withTimes(this.settings, values, this.tick));
+    else this.clock.stage(this.settings, withTimes(this.settings, values, this.shownTick ?? this.tick));
     return true;
   }
 
@@ -101,7 +104,8 @@ export class RealtimeConnection {
     const unknown = Object.keys(held ?? {}).find((name) => !this.isInput(name));
     if (unknown !== undefined) throw new TypeError(`the room has no input ${JSON.stringify(unknown)}`);
     const { valueless } = this.settings;
-    this.clock.runLoop(this.settings, now, Object.fromEntries(Object.entries(held ?? {}).filter(([name, value]) => value || !valueless.includes(name))));
+    const values = Object.fromEntries(Object.entries(held ?? {}).filter(([name, value]) => valueless.includes(name) ? value : value !== undefined));
+    this.clock.runLoop(this.settings, now, withTimes(this.settings, values, this.shownTick ?? this.tick));
   }
 
   get #maySend() {
@@ -167,6 +171,12 @@ export class RealtimeConnection {
     if (this.#link.snapshot.state !== view) return; // the client is outdated, or awaits a later sync
     for (const listener of this.onView) listener({ view, tick: this.tick });
   }
+}
+
+/** Adds the time that the player sees to each input, if the room compensates for lag. @param {StreamStart} settings @param {Record<string, unknown>} values @param {number} tick */
+function withTimes({ lagCompensation, tickEvery }, values, tick) {
+  if (!lagCompensation) return values;
+  return { ...values, ...Object.fromEntries(Object.keys(values).map((name) => [timeKeyOf(name), Math.round(tick * tickEvery)])) };
 }
 
 /**

@@ -1,15 +1,13 @@
 import { Reader, malformed } from "../../shared/realtime/bytes.js";
 import { DeltaCodec } from "../../shared/realtime/delta.js";
+import { freeze } from "../../shared/realtime/freeze.js";
 import { MAX_HISTORY, readFrameHeader } from "../../shared/realtime/protocol.js";
 /** @import { StreamStart } from "../../shared/realtime/protocol.js" */
 
-/** A change to a view, such as sorting a list, would corrupt all later ones. @param {unknown} value */
-function freeze(value) {
-  if (!Object.isFrozen(value)) Object.values(Object.freeze(/** @type {object} */ (value))).forEach(freeze);
-  return value;
-}
-
-/** Decodes one stream of frames. It keeps the views that the room may still use as the base of a delta. */
+/**
+ * Decodes one stream of frames. It keeps the views that the room may still use as the base of a delta. They are frozen, because a change to
+ * one, such as sorting a list, would corrupt all later ones.
+ */
 export class FrameDecoder {
   newest = 0;
   #codec;

@@ -34,9 +34,9 @@ export class InputClock {
     this.#send = send;
   }
 
-  /** Adds an input to the next tick. A later value replaces it until then. @param {StreamStart} settings @param {string} name @param {unknown} value */
-  stage(settings, name, value) {
-    this.#staged = checkInputs({ ...this.#staged, [name]: value });
+  /** Adds inputs to the next tick. A later value replaces one until then. @param {StreamStart} settings @param {Record<string, unknown>} values */
+  stage(settings, values) {
+    this.#staged = checkInputs({ ...this.#staged, ...values });
     this.#runTimer(settings);
   }
 
@@ -64,7 +64,7 @@ export class InputClock {
 
   /** @param {StreamStart} settings @param {number} now @param {Record<string, unknown>} [held] */
   #addDue({ tickEvery, inputsPerPacket }, now, held) {
-    const inputs = this.#inputs, isHeld = Object.values(held ?? {}).some((value) => value !== undefined);
+    const inputs = this.#inputs, isHeld = Object.keys(held ?? {}).length > 0;
     let mustSend = !isHeld;
     this.dueAt += this.backlog.pause(Math.max(now - this.#time || 0, 0), inputs.newest);
     this.#time = now;

@@ -52,7 +52,8 @@ export function smooth(room, options = {}) {
     if (!settings || newest === undefined) return room.state;
     if (!Number.isFinite(now)) throw new TypeError("pass the frame's time first, as in requestAnimationFrame((now) => draw(frame(now)))");
     connection.advance(now, inputs);
-    const { view, from } = playback.advance(now, settings.tickEvery, delayOf(settings.tickEvery));
+    const { view, from, tick } = playback.advance(now, settings.tickEvery, delayOf(settings.tickEvery));
+    connection.shownTick = tick;
     if (!own || !predict) return /** @type {any} */ (view);
 
     const { pending } = connection.inputs, remaining = Math.min(Math.max((clock.dueAt - now) / settings.tickEvery, 0), 1);

@@ -1,6 +1,7 @@
 import { nameOf } from "../../shared/protocol.js";
 import { Call } from "../call.js";
 import { ClientVersions } from "../client-version.js";
+import { lagCompensationOf } from "../lag-compensation.js";
 import { checkCount } from "../options.js";
 import { RealtimeSettings } from "../realtime/settings.js";
 import { Input, RealtimeRoom } from "../realtime-room.js";
@@ -189,6 +190,7 @@ function checkMembers(className, object) {
   for (const [name, member] of Object.entries(object)) {
     if (name === "create" && member instanceof Call && member.isUnsaved) throw new TypeError(`${className}.create cannot be unsaved`);
     if (member instanceof Input && !(object instanceof RealtimeRoom)) throw new TypeError(`${className}.${name} is an input, so the class must extend RealtimeRoom`);
+    if (lagCompensationOf(member) && !(object instanceof RealtimeRoom)) throw new TypeError(`${className} has lagCompensation, so it must extend RealtimeRoom`);
     const isTakenForCall = (member instanceof Call || member instanceof Input) && (isTaken(name, TAKEN_BY_HANDLES) || HOOKS.includes(name));
     const isTakenForTask = (member instanceof Task || member instanceof Input) && (name === "create" || HOOKS.includes(name));
     if (name in Room.prototype || isTakenForCall || isTakenForTask) {

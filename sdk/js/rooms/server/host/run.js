@@ -143,6 +143,8 @@ export class Run {
   kicks = [];
   /** The kicked users who are not online, and so may be spectators. @type {{ user: string, code: string }[]} */
   spectatorKicks = [];
+  /** Returns the state as the sender of the running input saw it. @type {(() => unknown) | undefined} */
+  rewind;
   builtins = new BuiltinWatch();
   #caller;
   #isTask;

@@ -48,9 +48,10 @@ export class FrameStream {
 
   /** Returns the fields of the JSON message that starts the stream. @param {unknown} view */
   describe(view) {
-    const { tick, settings: { tickEvery, inputsPerPacket, inputs, valueless, decimals, codec } } = this.#simulation;
+    const { tick, settings: { tickEvery, inputsPerPacket, inputs, valueless, decimals, codec, lagCompensation } } = this.#simulation;
     /** @type {StreamStart} */
     const realtime = { stream: this.id, tick, applied: this.queue.applied, tickEvery, inputsPerPacket, inputs, valueless, decimals };
+    if (lagCompensation) realtime.lagCompensation = true;
     return JSON.stringify({ view: codec.round(view), realtime }).slice(1, -1);
   }
 

@@ -10,6 +10,7 @@ import { isThenable } from "../host/timeout.js";
 /** @import { Run } from "../host/run.js" */
 /** @import { Input } from "../realtime-room.js" */
 /** @import { Mirror } from "../state/mirror.js" */
+/** @import { History } from "./history.js" */
 /** @import { QueuedInput } from "./inputs.js" */
 
 /** One input of one user. `json` has all of that user's inputs for the tick. @typedef {{ name: string, input: Input<unknown>, json: string, session: Session }} Use */
@@ -20,13 +21,15 @@ const SUSPECT_RUNS = 100;
 export class InputRunner {
   #host;
   #mirror;
+  #history;
   /** How often each input has run since it last failed, by session and name. @type {WeakMap<Session, Map<string, number>>} */
   #runsSinceFailure = new WeakMap();
 
-  /** @param {Host} host @param {Mirror} mirror */
-  constructor(host, mirror) {
+  /** @param {Host} host @param {Mirror} mirror @param {History | undefined} history */
+  constructor(host, mirror, history) {
     this.#host = host;
     this.#mirror = mirror;
+    this.#history = history;
   }
 
   /** Reports the inputs' exceptions instead of throwing them. @param {QueuedInput[]} due */
@@ -105,6 +108,7 @@ export class InputRunner {
   #run({ name, input, json, session }, run) {
     if (run.isDeleting || run.kicks.some(({ user }) => user === session.user)) return undefined;
     run.actAs(callerOf(session));
+    if (this.#history) run.rewind = this.#history.seenBy.bind(this.#history, name, json);
     let value;
     try {
       value = input.schema && synchronous(validate(input.schema, JSON.parse(json)[name]), this.#mirror);

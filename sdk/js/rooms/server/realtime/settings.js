@@ -1,5 +1,6 @@
 import { isRecord } from "../../shared/json.js";
 import { DeltaCodec } from "../../shared/realtime/delta.js";
+import { lagCompensationOf } from "../lag-compensation.js";
 import { checkCount } from "../options.js";
 import { Input } from "../realtime-room.js";
 
@@ -27,5 +28,9 @@ export class RealtimeSettings {
     this.inputs = Object.keys(sample).filter((key) => sample[key] instanceof Input);
     this.valueless = this.inputs.filter((name) => !sample[name].schema);
     this.codec = new DeltaCodec(decimals);
+
+    const compensations = Object.values(sample).flatMap((member) => lagCompensationOf(member) ?? []);
+    if (compensations.length > 1) throw new TypeError(`${name} has several fields with lagCompensation; keep one`);
+    this.lagCompensation = compensations.at(0);
   }
 }

@@ -5,6 +5,7 @@ import { MAX_PACKET, readPacketHeader } from "../../shared/realtime/protocol.js"
 import { Mirror } from "../state/mirror.js";
 import { onlineSetOf } from "../views/events.js";
 import { FrameStream } from "./frame-stream.js";
+import { History } from "./history.js";
 import { InputRunner, synchronous } from "./input-runner.js";
 import { Inputs } from "./inputs.js";
 import { PacketBudget } from "./packet-budget.js";
@@ -21,6 +22,7 @@ export class Simulation {
   tick = 0;
   #host;
   #mirror = new Mirror();
+  #history;
   #runner;
   /** @type {WeakMap<Session, { stream: FrameStream, budget: PacketBudget }>} */
   #clients = new WeakMap();
@@ -32,7 +34,8 @@ export class Simulation {
   /** @param {Host} host @param {RealtimeSettings} settings */
   constructor(host, settings) {
     this.#host = host;
-    this.#runner = new InputRunner(host, this.#mirror);
+    this.#history = settings.lagCompensation && new History(settings.lagCompensation, settings.tickEvery);
+    this.#runner = new InputRunner(host, this.#mirror, this.#history);
     this.settings = settings;
     this.inputs = new Inputs(settings, host.record.appliedInputs ?? []);
   }
@@ -81,6 +84,7 @@ export class Simulation {
   async step() {
     const host = this.#host, { object } = host.instance, start = performance.now();
     if (!this.tick && object.tick && !host.isCopy) host.room.wakeAfterCrash(); // its players may leave on seeing a result that is not committed yet
+    this.#history?.add(this.tick, host.record.state);
     try {
       await this.#runner.apply(this.inputs.take(onlineSetOf(host.record.online)));
       const action = () => synchronous(object.tick?.(this.settings.tickEvery), this.#mirror);

@@ -14,6 +14,9 @@ export const MAX_HISTORY = 256;
 /** Returns how many ticks of inputs a client may be ahead of the room, which is about a second. @param {number} tickEvery */
 export const maxPending = (tickEvery) => Math.min(Math.max(Math.ceil(1000 / tickEvery), 4), 128);
 
+/** Returns the key that holds the time of the view on which the player made an input: its tick, times `tickEvery`. @param {string} name the input's */
+export const timeKeyOf = (name) => `@${name}`;
+
 /**
  * The field `realtime` of the JSON message that starts a stream of frames. That message's view is frame 0.
  * @typedef {object} StreamStart
@@ -25,6 +28,7 @@ export const maxPending = (tickEvery) => Math.min(Math.max(Math.ceil(1000 / tick
  * @property {string[]} inputs
  * @property {string[]} valueless the inputs that take no value
  * @property {Record<string, number>} decimals
+ * @property {true} [lagCompensation] whether the room wants each input's time
  */
 
 /**

@@ -22,7 +22,10 @@ export type PlayOptions = GameOptions & {
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
 /** @template R @template Own @typedef {import("../shared/types.js").SmoothOptions<R, Own>} SmoothOptions */
 /** @template R @typedef {import("../shared/types.js").Smoothed<R>} Smoothed */
-/** The options of the smaller client. With `unreliable: false`, real-time rooms stay on a WebSocket. @typedef {GameOptions & { unreliable?: boolean }} PlayOptions */
+/**
+ * The options of the smaller client. With `unreliable: false`, real-time rooms stay on a WebSocket, which is the default in Safari and on iOS.
+ * @typedef {GameOptions & { unreliable?: boolean }} PlayOptions
+ */
 /**
  * Logs the user in, and returns the game's rooms, like `connect` in @trunkline/rooms/client. Write `connect<typeof rooms>()`.
  * @template Rooms

@@ -2,6 +2,7 @@ export { Refusal } from "../shared/errors.js";
 export { call } from "./call.js";
 export { caller, clientVersion, isSpectator, kick } from "./caller.js";
 export { handlersOf } from "./handlers.js";
+export { lagCompensation } from "./lag-compensation.js";
 export { RealtimeRoom, input } from "./realtime-room.js";
 export { Room, copy, event, refuse } from "./room.js";
 export { isDryRun } from "./host/run.js";
@@ -17,6 +18,7 @@ export type RateLimit = import("./call.js").RateLimit;
 export type CallerInfo = import("./caller.js").CallerInfo;
 export type Input<Value> = import("./realtime-room.js").Input<Value>;
 export type SeatOptions = import("./seats.js").SeatOptions;
+export type LagCompensationOptions = import("./lag-compensation.js").LagCompensationOptions;
 export type Seats = import("./seats.js").Seats;
 export type Spectators = import("./spectators.js").Spectators;
 export type Task<Input> = import("./task.js").Task<Input>;
@@ -36,6 +38,7 @@ export type ErrorContext = import("./host/reporter.js").ErrorContext;
 /** @typedef {import("./caller.js").CallerInfo} CallerInfo */
 /** @template Value @typedef {import("./realtime-room.js").Input<Value>} Input */
 /** @typedef {import("./seats.js").SeatOptions} SeatOptions */
+/** @typedef {import("./lag-compensation.js").LagCompensationOptions} LagCompensationOptions */
 /** @typedef {import("./seats.js").Seats} Seats */
 /** @typedef {import("./spectators.js").Spectators} Spectators */
 /** @template Input @typedef {import("./task.js").Task<Input>} Task */

@@ -1,12 +1,9 @@
 import { InputClock } from "./input-clock.js";
 import { InputSender } from "./input-sender.js";
+import type { TimedView } from "../../shared/realtime/blend.js";
 import type { StreamStart } from "../../shared/realtime/protocol.js";
 import type { Connection, Link } from "../link.js";
 import type { OpenSession } from "./upgrade.js";
-export type TimedView = {
-    view: unknown;
-    tick: number;
-};
 /** Stands between a Link and its session. In a real-time room, it turns frames into views, and sends the inputs. @implements {Connection} */
 export declare class RealtimeConnection implements Connection {
     #private;
@@ -17,6 +14,8 @@ export declare class RealtimeConnection implements Connection {
     onView: Set<(timed: TimedView) => void>;
     clock: InputClock;
     tick: number;
+    /** The tick of the last picture, if `smooth` draws them. It can have a fraction. @type {number | undefined} */
+    shownTick: number | undefined;
     /** @param {Link} link @param {OpenSession} open @param {{ mayUpgrade?: boolean, isStepped?: boolean }} options `isStepped` makes each input a tick of its own, for tests */
     constructor(link: Link, open: OpenSession, options: {
         mayUpgrade?: boolean;

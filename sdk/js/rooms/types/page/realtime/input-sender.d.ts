@@ -10,10 +10,10 @@ export declare class InputSender {
     #private;
     /** Oldest first. @type {Numbered[]} */
     pending: Numbered[];
-    /** How many inputs wait in the room's queue. */
-    backlog: number;
     /** How many inputs are in no packet yet. */
     unsent: number;
+    /** The number of the last input. */
+    newest: number;
     /** Whether the client is so far ahead that it must wait for the room. */
     get isFull(): boolean;
     /** @param {StreamStart} start */

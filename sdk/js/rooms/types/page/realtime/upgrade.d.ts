@@ -6,6 +6,8 @@ export type Session = Connection & {
 export type OpenSession = (listener: Listener, options?: {
     unreliable: boolean;
 }) => Session;
+/** WebKit's WebTransport is reported to stall after 16 MiB (WebKit bug 319818). Chromium names AppleWebKit too, and only it names Chrome. */
+export declare function isWebKit(): boolean;
 /**
  * Holds a room's current session, and replaces its WebSocket with WebTransport once that works. Starting with WebTransport would delay
  * every join, and by 5 s on a network that blocks UDP. The room sends each event to the old session until it answers the new one's sync.

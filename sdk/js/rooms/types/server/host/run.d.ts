@@ -180,6 +180,8 @@ export declare class Run {
         user: string;
         code: string;
     }[];
+    /** Returns the state as the sender of the running input saw it. @type {(() => unknown) | undefined} */
+    rewind: (() => unknown) | undefined;
     builtins: BuiltinWatch;
     /** @param {RoomContext} context @param {Snapshot} snapshot @param {Invocation} invocation */
     constructor(context: RoomContext, { state, online, alarmAt, tasks, admitted }: Snapshot, { name, caller, access, depth, isTask, isSpectator, engine }: Invocation);

@@ -21,6 +21,10 @@ export declare class InputQueue {
     waiting: QueuedInput[];
     /** The session that has synced last for the client. @type {Session | undefined} */
     session: Session | undefined;
+    /** The last tick in which the queue got its turn. */
+    servedAt: number;
+    /** The last tick after which no input was waiting. */
+    emptyAt: number;
     /** @param {number} applied @param {number} limit */
     constructor(applied: number, limit: number);
     get received(): number;

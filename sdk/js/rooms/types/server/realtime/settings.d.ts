@@ -8,6 +8,7 @@ export declare class RealtimeSettings {
     inputs: string[];
     valueless: string[];
     codec: DeltaCodec;
+    lagCompensation: Required<import("../lag-compensation.js").LagCompensationOptions> | undefined;
     /** @param {string} name the class's @param {Record<string, any>} sample an object of the class */
     constructor(name: string, sample: Record<string, any>);
 }

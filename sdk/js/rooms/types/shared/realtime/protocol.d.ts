@@ -10,6 +10,8 @@ export declare const MAX_INPUT = 500;
 export declare const MAX_HISTORY = 256;
 /** Returns how many ticks of inputs a client may be ahead of the room, which is about a second. @param {number} tickEvery */
 export declare const maxPending: (tickEvery: number) => number;
+/** Returns the key that holds the time of the view on which the player made an input: its tick, times `tickEvery`. @param {string} name the input's */
+export declare const timeKeyOf: (name: string) => string;
 export type StreamStart = {
     /**
      * the number of the client's sync. Frames and packets repeat it, so that late ones are ignored
@@ -25,6 +27,10 @@ export type StreamStart = {
      */
     valueless: string[];
     decimals: Record<string, number>;
+    /**
+     * whether the room wants each input's time
+     */
+    lagCompensation?: true;
 };
 export type FrameHeader = {
     stream: number;
@@ -57,6 +63,7 @@ export type FrameHeader = {
  * @property {string[]} inputs
  * @property {string[]} valueless the inputs that take no value
  * @property {Record<string, number>} decimals
+ * @property {true} [lagCompensation] whether the room wants each input's time
  */
 /**
  * Precedes the delta of a view.
