@@ -38,7 +38,7 @@ const withShape = (saved, shape) => saved.replace(',"online":', `,"shape":${JSON
 
 test("the golden room is saved again with the same bytes and its shape", () => {
   const { bag } = handlersOf({ bag: Bag }).kinds, saved = JSON.stringify(golden);
-  const copy = { name: "bag:a", epoch: 0n, saved: Buffer.from(saved), alarm: FIRST_DUE, track: (_, action) => action(), skipCommitWhen() {} };
+  const copy = { name: "bag:a", epoch: 0n, saved: Buffer.from(saved), alarm: FIRST_DUE, signal: new AbortController().signal, track: (_, action) => action(), skipCommitWhen() {} };
   bag.load(copy);
   assert.equal(bag.save(copy), withShape(saved, { coins: "number", ended: "list" }));
 });
