@@ -252,11 +252,12 @@ export function encodeSenders({ horizon, list, bytes }, earlier) {
   const out = new Packer(8 + list.length * SENDER_SIZE);
   out.u64(horizon);
 
+  const { list: oldList = [], bytes: oldBytes } = earlier ?? {};
   let kept = 0;
-  for (let from = 0; earlier?.bytes && from < earlier.list.length; from++) {
+  for (let from = 0; oldBytes && from < oldList.length; from++) {
     const start = from;
-    for (; kept < list.length && list[kept] === earlier.list[from]; kept++) from++;
-    out.copy(earlier.bytes.subarray(8 + start * SENDER_SIZE, 8 + from * SENDER_SIZE));
+    for (; kept < list.length && from < oldList.length && list[kept] === oldList[from]; kept++) from++;
+    out.copy(oldBytes.subarray(8 + start * SENDER_SIZE, 8 + from * SENDER_SIZE));
   }
 
   for (const { room, epoch, counter, arrival, outcome } of list.slice(kept)) {

@@ -4,6 +4,8 @@
 /** `ends` has the content's length after each step. @typedef {{ base: Uint8Array, steps: Step[], ends: number[] }} Pieces */
 
 const NO_BYTES = new Uint8Array();
+/** From this many bytes on, a native comparison is faster than a loop. */
+const BLOCK = 2048;
 
 /** Returns a rope's pieces, which its public type hides. @type {(rope: Rope) => Pieces} */
 export let piecesOf;
@@ -93,6 +95,9 @@ function firstAbove(sorted, value) {
   return low;
 }
 
+/** @param {Uint8Array} a @param {number} inA @param {Uint8Array} b @param {number} inB */
+const sameBlock = (a, inA, b, inB) => inB >= 0 && !Buffer.compare(a.subarray(inA, inA + BLOCK), b.subarray(inB, inB + BLOCK));
+
 /** Collects steps. It replaces the start and end of new bytes with ranges where the base has the same bytes, so callers can be coarse. */
 export class StepBuilder {
   #base;
@@ -116,7 +121,9 @@ export class StepBuilder {
     const base = this.#base, inserted = this.#inserted.splice(0), bytes = inserted.length > 1 ? Buffer.concat(inserted) : inserted[0] ?? NO_BYTES;
     const resumeAt = this.#steps.at(-1)?.end ?? 0;
     let from = 0, to = bytes.length;
+    while (from + BLOCK <= to && sameBlock(bytes, from, base, resumeAt + from)) from += BLOCK;
     while (from < to && bytes[from] === base[resumeAt + from]) from++;
+    while (from + BLOCK <= to && sameBlock(bytes, to - BLOCK, base, start - (bytes.length - to) - BLOCK)) to -= BLOCK;
     while (from < to && bytes[to - 1] === base[start - (bytes.length - to) - 1]) to--;
 
     this.#add(NO_BYTES, resumeAt, resumeAt + from);

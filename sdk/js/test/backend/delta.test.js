@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { beforeEach, mock, test } from "node:test";
 import { Rope, openStore, readRoom } from "../../backend/backend.js";
 import { STATE, decodeRecord, encodeRecord, withChecksum } from "../../backend/store/record.js";
+import { piecesOf } from "../../backend/store/rope.js";
 import { recordName, recordNumbers } from "../../backend/store/store.js";
 import { memoryBucket } from "../node.js";
 import { PADDING, hooked, isDelta, ropes, stored, unpadded } from "../stores.js";
@@ -132,5 +133,16 @@ test("a plain commit after deltas has the old format, and the base goes with the
     await writer.commit({ content });
     mock.timers.runAll();
     assert.equal(numbersOf(files).length, 3);
+  }
+});
+
+test("a rope keeps only the changed bytes of a long part, wherever they are", () => {
+  const base = Buffer.from(Array.from({ length: 10_000 }, (_, i) => i % 251)), rope = new Rope(base);
+  for (const at of [0, 2047, 2048, 4096, 5903, 7951, 7952, 9999]) {
+    const changed = flipped(base, at), longer = Buffer.concat([base.subarray(0, at), Buffer.of(255), base.subarray(at)]);
+    for (const content of [changed, longer]) {
+      const edited = rope.edit([content]);
+      assert.deepEqual([edited.toBuffer(), piecesOf(edited).steps.reduce((sum, { bytes }) => sum + bytes.length, 0)], [content, 1], `at ${at}`);
+    }
   }
 });
