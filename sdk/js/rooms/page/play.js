@@ -16,6 +16,7 @@ export { smooth } from "./realtime/smooth.js";
 /** @template R @typedef {import("../shared/types.js").MatchEntrance<R>} MatchEntrance */
 /** @template R @typedef {import("../shared/types.js").InputValues<R>} InputValues */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
+/** @template R @typedef {import("../shared/types.js").Spectated<R>} Spectated */
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
 /** @template R @template Own @typedef {import("../shared/types.js").SmoothOptions<R, Own>} SmoothOptions */
 /** @template R @typedef {import("../shared/types.js").Smoothed<R>} Smoothed */

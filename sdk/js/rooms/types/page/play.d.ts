@@ -8,6 +8,7 @@ export type PlayableGame<Rooms> = import("../shared/types.js").PlayableGame<Room
 export type MatchEntrance<R> = import("../shared/types.js").MatchEntrance<R>;
 export type InputValues<R> = import("../shared/types.js").InputValues<R>;
 export type Handle<R> = import("../shared/types.js").Handle<R>;
+export type Spectated<R> = import("../shared/types.js").Spectated<R>;
 export type View<R> = import("../shared/types.js").View<R>;
 export type SmoothOptions<R, Own> = import("../shared/types.js").SmoothOptions<R, Own>;
 export type Smoothed<R> = import("../shared/types.js").Smoothed<R>;
@@ -19,6 +20,7 @@ export type PlayOptions = GameOptions & {
 /** @template R @typedef {import("../shared/types.js").MatchEntrance<R>} MatchEntrance */
 /** @template R @typedef {import("../shared/types.js").InputValues<R>} InputValues */
 /** @template R @typedef {import("../shared/types.js").Handle<R>} Handle */
+/** @template R @typedef {import("../shared/types.js").Spectated<R>} Spectated */
 /** @template R @typedef {import("../shared/types.js").View<R>} View */
 /** @template R @template Own @typedef {import("../shared/types.js").SmoothOptions<R, Own>} SmoothOptions */
 /** @template R @typedef {import("../shared/types.js").Smoothed<R>} Smoothed */
