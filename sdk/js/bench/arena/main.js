@@ -9,7 +9,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Processes } from "../durable/processes.js";
 import { median, printTable, quantile, summarize } from "../tables.js";
-import { SEATS } from "./rules.js";
 /** @import { ChildProcess } from "node:child_process" */
 /** @import { AddressInfo } from "node:net" */
 /** @import { BackendCounters } from "./backend.js" */
@@ -26,9 +25,9 @@ const BINARY = join(import.meta.dirname, "../../../../bin/trunkline"), AFTER_KIL
 
 const text = (/** @type {number | string} */ value) => /** @type {const} */ ({ type: "string", default: String(value) });
 const { values: flags, positionals } = parseArgs({
-  allowPositionals: true, options: { rooms: text(1), warmup: text(20), seconds: text(10), rounds: text(3), signal: text("SIGKILL") },
+  allowPositionals: true, options: { rooms: text(1), seats: text(16), warmup: text(20), seconds: text(10), rounds: text(3), signal: text("SIGKILL") },
 });
-const names = positionals.length ? positionals : Object.keys(VERSIONS), players = SEATS * Number(flags.rooms);
+const names = positionals.length ? positionals : Object.keys(VERSIONS), players = Number(flags.seats) * Number(flags.rooms);
 for (const name of names) if (!Object.hasOwn(VERSIONS, name)) throw new Error(`unknown version "${name}": use ${Object.keys(VERSIONS).join(", ")}`);
 
 /** @param {ChildProcess} child */
@@ -63,7 +62,7 @@ async function findPort() {
 async function measure(name) {
   const files = VERSIONS[name], processes = new Processes(), STORE_DIR = join(processes.directory, "store");
   const { node, address } = name.startsWith("colyseus") ? await findPort() : await startNode(processes);
-  const env = { ...address, STORE_DIR, SERVER: files[0], CLIENT: files.at(-1), PLAYERS: String(players), NODE_ENV: "production" };
+  const env = { ...address, STORE_DIR, SERVER: files[0], CLIENT: files.at(-1), PLAYERS: String(players), SEATS: flags.seats, NODE_ENV: "production" };
   /** @param {string} file */
   async function run(file) {
     const child = processes.start(file, process.execPath, [join(import.meta.dirname, `${file}.js`)], { env, stdio: ["ignore", "pipe", "pipe", "ipc"] });

@@ -8,7 +8,7 @@
 /** @typedef {{ frame(now: number, controls: Controls): World | undefined, scores(): Promise<readonly Score[]> }} Player */
 /** Joins a match. @typedef {(url: string, nickname: string, onTick: (tick: number) => void, onDrop: () => void) => Promise<Player>} Play */
 
-export const SEATS = 16, PELLETS = 300, SIGHT = 500, RATE = 20;
+export const SEATS = Number(process.env.SEATS), PELLETS = 300, SIGHT = 500, RATE = 20;
 const SIZE = 2000, FIRST_MASS = 10, WINNING_MASS = 200;
 
 export const spot = () => ({ x: Math.floor(Math.random() * SIZE), y: Math.floor(Math.random() * SIZE) });
