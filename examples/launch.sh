@@ -15,7 +15,7 @@ background() {
 	children="$! $children"
 }
 
-# start_node builds and starts 'trunkline dev'. It sets $trunkline to the process ID and $ports to the path of the ports file.
+# start_node [FLAG...] builds and starts 'trunkline dev'. It sets $trunkline to the process ID and $ports to the path of the ports file.
 start_node() {
 	require go "Go 1.26"
 	require node "Node 20"
@@ -25,7 +25,7 @@ start_node() {
 	ports=$(mktemp)
 	trap 'rm -f "$ports"; kill $children 2>/dev/null || true' EXIT
 	trap exit INT TERM
-	background bin/trunkline dev --log-level warn --drain 0s --ports-file "$ports" >/dev/null
+	background bin/trunkline dev --log-level warn --drain 0s --ports-file "$ports" "$@" >/dev/null
 	trunkline=$!
 	until [ -s "$ports" ]; do
 		kill -0 $trunkline 2>/dev/null || exit 1

@@ -16,6 +16,9 @@ bench-rooms-state: $(JS_TOOLS) ## compare the CPU time and memory of typed rooms
 bench-rooms-plain: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare typed rooms with plain handlers and Colyseus
 	node $(JS)/bench/rooms.js
 
+bench-leaderboard: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## time one result on the leaderboard of examples/teams, with 50,000 players
+	node $(JS)/bench/leaderboard.js
+
 # Rivet and the arena need Node 22 or later, so an older Node gives way to the pinned one.
 DURABLE_NODE = $(shell node -e 'process.exit(+(parseInt(process.versions.node) < 22))' && echo node || echo $(RUNTIMES)/node)
 

@@ -84,11 +84,11 @@ $(OPENSTACK):
 $(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
 	go build -C test/terraform/testdata/hcloud -o $@ .
 
-npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgres examples/socketio examples/story examples/ws examples/yjs) ## install the locked npm packages
+npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgres examples/socketio examples/story examples/teams examples/ws examples/yjs) ## install the locked npm packages
 
-# npm copies the SDKs into this example, so it must install again after they change.
-examples/story/node_modules/.package-lock.json: examples/story/package.json $(shell find $(JS)/backend $(JS)/client $(JS)/rooms -type f)
-	cd examples/story && rm -rf node_modules/@trunkline && npm install --prefer-offline --no-audit --no-fund --ignore-scripts
+# npm copies the SDKs into these examples, so it must install again after they change.
+$(patsubst %,examples/%/node_modules/.package-lock.json,story teams): %/node_modules/.package-lock.json: %/package.json $(shell find $(JS)/backend $(JS)/client $(JS)/rooms -type f)
+	cd $* && rm -rf node_modules/@trunkline && npm install --prefer-offline --no-audit --no-fund --ignore-scripts
 	touch $@
 
 %/node_modules/.package-lock.json: %/package-lock.json

@@ -37,14 +37,7 @@ const recordStoryPage = `(() => {
 	return true;
 })()`
 
-func TestStoryExamplePassesItsOwnTests(t *testing.T) {
-	needStoryPackages(t)
-	cmd := exec.Command("npm", "test")
-	cmd.Dir, cmd.Env = storyExample, append(os.Environ(), "TRUNKLINE="+harness.Binary(t))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("npm test: %v\n%s", err, out)
-	}
-}
+func TestStoryExamplePassesItsOwnTests(t *testing.T) { runExampleScript(t, storyExample, "test") }
 
 func TestStoryIsPaidAndWrittenOnceThroughAKill(t *testing.T) {
 	testenv.CountsMessages(t)
@@ -116,16 +109,25 @@ type story struct {
 	modelKeys eventlog.Log[string] // the idempotency key of each request to the model
 }
 
-func needStoryPackages(t *testing.T) {
+func runExampleScript(t *testing.T, example string, args ...string) {
+	needPackagesOf(t, example)
+	cmd := exec.Command("npm", append([]string{"run"}, args...)...)
+	cmd.Dir, cmd.Env = example, append(os.Environ(), "TRUNKLINE="+harness.Binary(t))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("npm run %s: %v\n%s", args[0], err, out)
+	}
+}
+
+func needPackagesOf(t *testing.T, example string) {
 	testenv.NeedTools(t, "node", "npm")
-	if _, err := os.Stat(storyExample + "/node_modules"); err != nil {
+	if _, err := os.Stat(example + "/node_modules"); err != nil {
 		testenv.SkipOrFail(t, "the npm packages are not installed; run 'make npm'")
 	}
 }
 
 // startStory starts everything but the backend.
 func startStory(t *testing.T) *story {
-	needStoryPackages(t)
+	needPackagesOf(t, storyExample)
 	ip := harness.NewIP()
 	node := harness.NewLocalDev(t, "--hold=44s").Start() // a busy machine is slow to start the second backend
 	s := &story{t: t, node: node, url: "http://" + ip + ":3000"}
