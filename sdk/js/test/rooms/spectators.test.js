@@ -131,7 +131,7 @@ test("a check that throws or is async shows nothing", async (t) => {
 
   check = () => true;
   await ann.say("two");
-  assert.deepEqual([(await eve.joined).log, eve.waiting], [["join ann", "one", "two"], undefined]);
+  assert.deepEqual([eve.state.log, eve.waiting], [["join ann", "one", "two"], undefined]);
 });
 
 test("a spectator creates no room, and sees a room's end", async (t) => {
