@@ -36,7 +36,7 @@ func checkInvitation(t *testing.T, browser *harness.Browser, url string) {
 	friend.Drop(1, 1)
 
 	stranger.WaitUntil(fmt.Sprintf(`location.href = %q`, link))
-	stranger.WaitText("h2", "This match already has two players")
+	stranger.WaitText("h2", "already has two players")
 
 	friend.WaitUntil(`location.replace("/web/style.css"), true`) // other navigations leave the page connected in the back/forward cache
 	host.WaitText("main .seat1", "(away)")

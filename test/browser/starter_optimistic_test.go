@@ -36,5 +36,5 @@ func (p *starterProject) checkLostMoves(first, second harness.StarterWindow) {
 	first.WaitDiscs(4)
 	first.WaitText("h2", "Your turn")
 	second.WaitDiscs(4)
-	second.WaitUntil(`!history.state?.move && !$("#failure:popover-open") && $$(".board button:enabled").length === 0`)
+	second.WaitUntil(`!history.state?.move && !$("#failure:popover-open") && $$(".board [aria-disabled=false]").length === 0`)
 }

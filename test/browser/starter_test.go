@@ -84,9 +84,10 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.Click("main button", "Play again")
 	ann.WaitText("h2", "Waiting for an opponent")
 	second := ann.WaitUntil(`location.hash.slice(1)`)
-	bob.WaitUntil(fmt.Sprintf(`location.hash = %q`, second)) // like an invitation
+	follow(bob, second)
 	bob.WaitText("main .seat1", "(you)")
-	project.edit("server/game.ts", "TURN_MS = 600_000, RESULT_MS = 5000", "TURN_MS = 5000, RESULT_MS = 0")
+	rules := project.read("server/game.ts")
+	project.edit("server/game.ts", rules, strings.NewReplacer("TURN_MS = 600_000", "TURN_MS = 5000", "KEEP_MS = 3_600_000", "KEEP_MS = 0").Replace(rules))
 	bob.LeaveMatch()
 	ann.WaitText("main .seat1", "(away)")
 	ann.Drop(0, 3)
@@ -94,18 +95,13 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.LeaveMatch()
 	harness.WaitFor(t, "the match to be saved without its players", func() bool { return project.storesText(second, `"moves":1`, `"online":[]`) })
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGKILL))
-	harness.WaitFor(t, "both matches to be deleted", func() bool { return !project.stores(first) && !project.stores(second) })
-	ann.WaitUntil(fmt.Sprintf(`location.hash = %q`, second))
-	ann.WaitText("h2", "Waiting for an opponent") // the link of a deleted match opens a new one
-	ann.WaitDiscs(0)
+	harness.WaitFor(t, "the match to be deleted", func() bool { return !project.stores(second) })
+	follow(ann, second)
+	ann.WaitText("h2", noSuchMatch)
 
-	project.edit("server/game.ts", "TURN_MS = 5000", "TURN_MS = 600_000")
+	project.edit("server/game.ts", project.read("server/game.ts"), rules)
+	ann.LeaveMatch()
 	project.checkComputer(ann)
-	ann.WaitUntil(`!$("nav input")`) // the match is deleted, so a search can lead to the same address
-	bob.WaitUntil(fmt.Sprintf(`location.hash = %q`, second))
-	bob.WaitText("h2", "Waiting for an opponent")
-	ann.Click("main button", "Play again")
-	ann.WaitText("main .seat1", "(you)")
 
 	checkInvitation(t, browser, url)
 	project.checkBan(browser.OpenStarter(t, url))
@@ -180,9 +176,9 @@ func (p *starterProject) checkInspection(match string) {
 		assert.equal((await response.json()).state?.players.length, 2);`, p.ip, match))
 }
 
-// checkComputer needs a player who is waiting for an opponent. She wins with an open row, which the computer blocks too late.
+// checkComputer needs a player in the menu. She wins with an open row, which the computer blocks too late.
 func (p *starterProject) checkComputer(player harness.StarterWindow) {
-	player.Click("main button", "Play the computer")
+	player.Click("nav button", "Play the computer")
 	player.WaitText("main .seat1", "Computer")
 	player.Drop(0, 3)
 	harness.Check(p.t, syscall.Kill(p.backendPID(), syscall.SIGKILL))
@@ -192,6 +188,9 @@ func (p *starterProject) checkComputer(player harness.StarterWindow) {
 	player.Drop(4, 4)
 	player.Drop(6, 5)
 	player.WaitUntil(`$("h2").textContent === "You win"`)
+	player.Click("main button", "Play again")
+	player.WaitText("main .seat0", "Computer")
+	player.WaitDiscs(1)
 }
 
 // checkBan reloads a banned guest's page, whose login then fails before React has rendered anything.
@@ -256,6 +255,12 @@ func (p *starterProject) edit(name, from, to string) {
 	before := p.backendPID()
 	p.replace(name, from, to)
 	harness.WaitFor(p.t, "the backend to restart", func() bool { return p.backendPID() != before })
+}
+
+func (p *starterProject) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(p.dir, name))
+	harness.Check(p.t, err)
+	return string(text)
 }
 
 func (p *starterProject) replace(name, from, to string) {

@@ -223,7 +223,7 @@ func (tab *Tab) WaitUntil(expression string) string {
 }
 
 func findElement(selector, text string) string {
-	return fmt.Sprintf(`$$(%q).find((element) => !element.disabled && element.textContent.includes(%q))`, selector, text)
+	return fmt.Sprintf(`$$(%q).find((element) => !element.disabled && element.ariaDisabled !== "true" && element.textContent.includes(%q))`, selector, text)
 }
 
 // WaitText waits for an element that matches the CSS selector and contains text.

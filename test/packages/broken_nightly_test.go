@@ -18,7 +18,9 @@ func TestDeployStopsBrokenReleases(t *testing.T) {
 	game.succeeds("deploy", "Running the tests")
 	browser := w.startBrowser()
 	match := startMatch(t, browser, gameURL)
-	openPlayer(t, browser, gameURL+"#invite-1").WaitText("h2", "Waiting for an opponent") // a dry run tests join only where a seat is free
+	host := openPlayer(t, browser, gameURL)
+	host.Click("nav button", "Invite a friend") // a dry run tests join only where a seat is free
+	host.WaitText("h2", "Waiting for an opponent")
 	match.move()
 
 	const testsFail, rolloutFails = "the tests failed", "the game stays as it was"

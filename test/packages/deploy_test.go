@@ -159,7 +159,7 @@ func changeShooter(game project) {
 	if !strings.Contains(match, anchor) {
 		game.t.Fatalf("server/arena.ts lacks %q", anchor)
 	}
-	match = strings.Replace(match, "LINGER_MS = 15_000", "LINGER_MS = 3_600_000", 1) // its deletion would close the players' sockets
+	match = strings.Replace(match, "LINGER_MS = 300_000", "LINGER_MS = 3_600_000", 1) // its deletion would close the players' sockets
 	game.write("server/arena.ts", strings.Replace(match, anchor, "game.endTick = Math.min(game.endTick, game.tick + 60);\n"+anchor, 1))
 	game.write("web/main.tsx", game.read("web/main.tsx")+`document.title = "Second release";`)
 }

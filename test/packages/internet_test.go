@@ -319,7 +319,6 @@ func (m *match) move() {
 	columns := []int{0, 1, 2, 3, 4, 5, 6, 0, 1, 2, 3, 4, 5, 6, 1, 0, 3, 2, 5, 4}
 	mover := m.players[m.discs%2]
 	mover.WaitText("h2", "Your turn")
-	mover.WaitUntil(`!$(".board button").disabled`)
 	mover.Drop(m.discs, columns[m.discs])
 	m.discs++
 	m.players[m.discs%2].WaitDiscs(m.discs)

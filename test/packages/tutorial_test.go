@@ -47,8 +47,9 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	bob.Drop(3, 1)
 
 	// Two other players get the new page before the new backend runs, so they have to wait.
-	earlyHost := startHost(t, second)
-	eve := browser.OpenStarter(t, earlyHost.url+"#invite-eve")
+	inviter, earlyHost := browser.OpenStarter(t, startHost(t, first).url), startHost(t, second)
+	inviter.Click("nav button", "Invite a friend")
+	eve := browser.OpenStarter(t, earlyHost.url+inviter.WaitUntil(`location.hash`))
 	earlyHost.checkWaitsWithoutReload(eve)
 	joeHost := startHost(t, second)
 	joe := browser.OpenStarter(t, joeHost.url)
@@ -67,7 +68,7 @@ func TestTutorialLeadsFromAnEmptyFolderThroughASecondDeployment(t *testing.T) {
 	backend.Stop()
 	ann.Drop(4, 0)
 	site.startBackend(second)
-	eve.WaitText("h2", "Waiting for an opponent")
+	eve.WaitText("main .seat1", "(you)")
 	hosts[0].release.Store(&second)
 	bob.Drop(5, 1)
 	ann.Drop(6, 0)

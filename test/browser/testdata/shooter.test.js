@@ -6,7 +6,7 @@ import { startGame } from "@trunkline/rooms/testing";
 import { Arena } from "./server/arena.ts";
 import { steer } from "./server/physics.ts";
 import { rooms } from "./server/rooms.ts";
-import { newGame, step, takeSeat } from "./server/rules.ts";
+import { applyInput, newGame, step, takeSeat } from "./server/rules.ts";
 import { SEATS, TICK_RATE } from "./server/state.ts";
 import { Writer } from "./vendor/rooms/shared/realtime/bytes.js";
 import { DeltaCodec } from "./vendor/rooms/shared/realtime/delta.js";
@@ -80,4 +80,43 @@ test("a player keeps the ship and its score after a dropped connection, also one
   const again = app.as("bob").arena(ann.id);
   await again.joined;
   assert.deepEqual(summaryOf(again), { id: "bob", bot: false, kills: 3, shots: 1 });
+});
+
+test("a player who is away when the seats close can return, and is on the leaderboard even if away at the end", async (t) => {
+  const app = await startGame(t, rooms, { timeout: 20_000 }), ann = await app.as("ann").arena.match(), { id } = ann;
+  await app.as("bob").arena(id).joined;
+  await ann.close();
+  await app.do("arena", id, ({ state }) => void (state.tick = state.endTick - 3));
+  await app.tick("arena", id);
+  await assert.rejects(app.as("eve").arena(id).joined, { code: "closed" });
+
+  const again = app.as("ann").arena(id);
+  assert.equal((await again.joined).ships[0].bot, false);
+  await again.close();
+  await app.tick("arena", id, 2);
+  const leaderboard = app.as("eve").leaderboard();
+  await new Promise((resolve) => leaderboard.subscribe(() => leaderboard.state?.length && resolve()));
+  assert.deepEqual(leaderboard.state.map(({ user }) => user).sort(), ["ann", "bob"]);
+});
+
+test("a kill counts for a player or a bot, but not for a bot that stands in for a player", () => {
+  function killsOf(pilot) {
+    const game = { ...newGame(60), tick: 100 }, [ship, victim] = game.ships;
+    Object.assign(ship, { x: 500, y: 40, ...pilot });
+    Object.assign(victim, { x: 530, y: 40, health: 1 });
+    applyInput(game, ship, { x: 0, y: 0, aim: 0, fire: true });
+    assert.equal(victim.health, 0);
+    return ship.kills;
+  }
+  assert.deepEqual([{ id: "ann", bot: false }, { id: "bot:0", bot: true }, { id: "ann", bot: true }].map(killsOf), [1, 1, 0]);
+});
+
+test("a ship that its shooter still sees is not destroyed twice", () => {
+  const game = { ...newGame(60), tick: 100 }, [ship, victim] = game.ships;
+  Object.assign(ship, { x: 500, y: 40 });
+  Object.assign(victim, { x: 530, y: 40, health: 1 });
+  const seen = structuredClone(game);
+  victim.health = 0;
+  applyInput(game, ship, { x: 0, y: 0, aim: 0, fire: true }, seen);
+  assert.deepEqual([ship.kills, victim.health, ship.bullets.length], [0, 0, 1]);
 });

@@ -4,14 +4,15 @@ import { test } from "node:test";
 import { Room } from "@trunkline/rooms";
 import { startGame } from "@trunkline/rooms/testing";
 import { chooseColumn } from "./server/computer.ts";
-import { INVITE_MS, MAX_NAME_LENGTH, TURN_MS, VERSION, cell, newGame, play } from "./server/game.ts";
+import { INVITE_MS, KEEP_MS, MAX_NAME_LENGTH, TURN_MS, VERSION, cell, newGame, play } from "./server/game.ts";
 import { rooms } from "./server/rooms.ts";
 
-const MADE_UP = "0000000001", INVITATION = "invite-1";
+const MADE_UP = "0000000001";
 const start = (t, options) => startGame(t, rooms, { timeout: 20_000, ...options });
 const namesIn = ({ state }) => state.players.map(({ name }) => name);
 const outcomeOf = ({ result, winner }) => [result, winner];
 const find = (game, user) => game.as(user).match.match();
+const invite = (game, user) => game.as(user).match.invite();
 const timeLeft = (game, id) => game.do("match", id, (match) => match.alarmAt - Date.now());
 
 /** Returns a user's connection to a match, once she has joined it. */
@@ -57,8 +58,8 @@ test("players who click at once are paired, and a waiting player's second click 
 });
 
 test("of those who follow one invitation, one gets the seat", async (t) => {
-  const game = await start(t), ann = await enter(game, "ann", INVITATION);
-  const outcomes = await Promise.allSettled(["bob", "eve", "joe"].map((user) => enter(game, user, INVITATION)));
+  const game = await start(t), ann = await invite(game, "ann");
+  const outcomes = await Promise.allSettled(["bob", "eve", "joe"].map((user) => enter(game, user, ann.id)));
   assert.deepEqual(outcomes.map(({ reason }) => reason?.code).sort(), ["closed", "closed", undefined]);
   await game.awaitPosts();
   assert.equal(ann.state.players.length, 2);
@@ -66,22 +67,72 @@ test("of those who follow one invitation, one gets the seat", async (t) => {
 
 test("no search takes an invited seat, or that of a player who is away", async (t) => {
   const game = await start(t), { ann, bob } = await pair(game);
-  await enter(game, "joe", INVITATION);
+  await invite(game, "joe");
   await ann.close();
   await game.awaitPosts();
   assert.deepEqual([namesIn(await find(game, "eve")), namesIn(bob)], [["eve"], ["ann", "bob"]]);
 });
 
 test("an invitation outlasts its host's absence, and waits longer for the first move", async (t) => {
-  const game = await start(t);
-  await (await enter(game, "ann", INVITATION)).close();
-  const bob = await enter(game, "bob", INVITATION), ann = await enter(game, "ann", INVITATION);
-  assert.deepEqual(namesIn(ann), ["bob", "ann"]);
+  const game = await start(t), host = await invite(game, "ann"), { id } = host;
+  await host.close();
+  await enter(game, "bob", id);
+  await assert.rejects(enter(game, "eve", id), { code: "closed" });
+  const ann = await enter(game, "ann", id);
+  assert.deepEqual(namesIn(ann), ["ann", "bob"]);
 
-  const limit = await timeLeft(game, INVITATION);
+  const limit = await timeLeft(game, id);
   assert.ok(limit > INVITE_MS - 20_000 && limit <= INVITE_MS);
-  await bob.drop({ column: 0, moves: 0 });
-  assert.ok(await timeLeft(game, INVITATION) > TURN_MS - 20_000 && await timeLeft(game, INVITATION) <= TURN_MS);
+  await ann.drop({ column: 0, moves: 0 });
+  assert.ok(await timeLeft(game, id) > TURN_MS - 20_000 && await timeLeft(game, id) <= TURN_MS);
+});
+
+test("an invitation expires only while its host is away", async (t) => {
+  const game = await start(t), host = await invite(game, "ann"), { id } = host;
+  await host.close();
+  const again = await enter(game, "ann", id);
+  assert.equal(await game.do("match", id, (match) => match.alarmAt), null);
+
+  await again.close();
+  await game.fireAlarm("match", id);
+  await assert.rejects(enter(game, "bob", id), { code: "not-found" });
+});
+
+test("a player who was away at the end still sees the result", async (t) => {
+  const game = await start(t), { id, ann } = await pair(game);
+  await ann.close();
+  await runOut(game, id);
+  assert.ok(await timeLeft(game, id) > KEEP_MS - 20_000 && KEEP_MS >= 3_600_000);
+  assert.deepEqual(outcomeOf((await enter(game, "ann", id)).state), ["timeout", 1]);
+});
+
+test("a rematch needs a result and both players, and the other one begins it", async (t) => {
+  const game = await start(t), ann = await invite(game, "ann"), bob = await enter(game, "bob", ann.id);
+  await assert.rejects(ann.rematch(), { code: "not-over" });
+  await ann.drop({ column: 0, moves: 0 });
+  await runOut(game, ann.id);
+  await ann.rematch();
+  await ann.rematch();
+  assert.deepEqual([bob.state.result, bob.state.rematchBy], ["timeout", 0]);
+
+  await bob.rematch();
+  await bob.drop({ column: 1, moves: 0 });
+  assert.deepEqual([namesIn(ann), ann.state.columns.flat(), ann.state.rematchBy], [["bob", "ann"], [0], undefined]);
+});
+
+test("a turn that a crash has interrupted starts again, once", async (t) => {
+  const game = await start(t), { id } = await pair(game);
+  await game.crash();
+  assert.deepEqual(await runOut(game, id), [undefined, undefined]);
+  assert.deepEqual(await runOut(game, id), ["timeout", 1]);
+});
+
+test("a match that both players have left ends on time, even after a crash", async (t) => {
+  const game = await start(t), { id, ann, bob } = await pair(game);
+  await Promise.all([ann.close(), bob.close()]);
+  await game.do("match", id, () => {}); // commits their departure
+  await game.crash();
+  assert.deepEqual(await runOut(game, id), ["timeout", 1]);
 });
 
 test("a nickname applies to the running match", async (t) => {
@@ -111,14 +162,6 @@ test("a player waits without a time limit, and is nobody's opponent once she has
   assert.deepEqual(namesIn(await find(game, "bob")), ["bob"]);
 });
 
-test("a player who reloads while she waits still gets an opponent", async (t) => {
-  const game = await start(t), first = await find(game, "ann");
-  await first.close();
-  await enter(game, "ann", first.id);
-  await game.awaitPosts();
-  assert.deepEqual(namesIn(await find(game, "bob")), ["ann", "bob"]);
-});
-
 test("a finished match is deleted through a crash", async (t) => {
   const game = await start(t), { id, ann } = await pair(game);
   await game.do("match", id, (match) => {
@@ -129,7 +172,7 @@ test("a finished match is deleted through a crash", async (t) => {
   await game.do("match", id, (match) => match.alarmAt = Date.now());
   await until(ann, ({ status }) => status === "closed");
   assert.deepEqual([ann.error.code, outcomeOf(ann.state)], ["deleted", ["timeout", 1]]);
-  assert.deepEqual(namesIn(await enter(game, "ann", id)), ["ann"]); // as after a reload
+  await assert.rejects(enter(game, "ann", id), { code: "not-found" }); // as after a reload
 });
 
 test("a room that the page cannot open is no match", async (t) => {

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statSync } fr
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { type Plugin, build, createServer } from "vite";
+import { type Plugin, build, createLogger, createServer } from "vite";
 import { findProgram, missingProgram } from "./deploy/program.ts";
 
 const flag = { type: "boolean" } as const;
@@ -70,7 +70,11 @@ async function startVite() {
     "/node/": toNode,
   };
 
-  const server = await createServer({ clearScreen: false, server: { host, port: Number(port), proxy } });
+  // A page that reloads resets its WebSockets, for which the proxy would print stack traces.
+  const logger = createLogger("info", { allowClearScreen: false }), { error } = logger;
+  logger.error = (message, details) => message.includes("ws proxy") || error(message, details);
+
+  const server = await createServer({ customLogger: logger, server: { host, port: Number(port), proxy } });
   return server.listen();
 }
 

@@ -2,8 +2,10 @@
 
 export const COLUMNS = 7, ROWS = 6;
 
-/** How long a turn lasts, and how long a finished match shows its result. */
-export const TURN_MS = 30_000, RESULT_MS = 5000;
+export const TURN_MS = 30_000;
+
+/** How long a room is kept for players who may return: to see the result, or to wait for their friend. */
+export const KEEP_MS = 3_600_000;
 
 /** How long an invited match waits for the first move. The host may still be in another app, sharing the link. */
 export const INVITE_MS = 300_000;
@@ -26,6 +28,7 @@ export type Game = {
   winner?: number; // a seat
   lastCell?: number;
   winningCells?: number[];
+  rematchBy?: number; // the seat that has asked to play again
 };
 
 /** The steps `[dx, dy]` from one cell to the next along a row, a column and the two diagonals. */

@@ -36,11 +36,10 @@ test("the oldest supported client plays against a current one", async (t) => {
 
 test("only a friend with the link gets an invited seat", async (t) => {
   const game = await startGame(t, rooms);
-  await game.as("ann").match("invite-1").joined;
-  await game.awaitPosts();
+  const { id } = await game.as("ann").match.invite();
 
-  assert.notEqual((await game.as("eve").match.match()).id, "invite-1");
-  assert.equal((await game.as("bob").match("invite-1").joined).seat, 1);
+  assert.notEqual((await game.as("eve").match.match()).id, id);
+  assert.equal((await game.as("bob").match(id).joined).seat, 1);
 });
 
 test("a player who is alone plays the computer, which blocks a line", async (t) => {

@@ -1,29 +1,18 @@
-import { useSyncExternalStore } from "react";
-import { FindButton } from "./FindButton.tsx";
+import { NO_SUCH_MATCH, isMatchID, useHash } from "./address.ts";
 import { Match } from "./Match.tsx";
 import { Nickname } from "./Nickname.tsx";
-
-function onHashChange(notify: () => void) {
-  addEventListener("hashchange", notify);
-  return () => removeEventListener("hashchange", notify);
-}
-
-/** Returns the match ID from the URL hash, or "" if there is none. */
-const matchInAddress = () => location.hash.match(/^#([\w-]{1,40})$/)?.[1] ?? "";
-
-/** Opens a private match. `match()` offers only the rooms that it has named itself. */
-function invite() {
-  location.hash = `invite-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}`;
-}
+import { StartButton } from "./StartButton.tsx";
 
 /** Shows the match that the URL names, or else the menu. */
 export function App() {
-  const id = useSyncExternalStore(onHashChange, matchInAddress);
+  const id = useHash();
 
-  if (!id) return <nav>
+  if (!isMatchID(id)) return <nav>
     <h1>Four in a row</h1>
-    <FindButton label="Find me a match" />
-    <button className="action" onClick={invite}>Invite a friend</button>
+    {id && <p role="alert">{NO_SUCH_MATCH}</p>}
+    <StartButton opponent="anyone" label="Find me a match" />
+    <StartButton opponent="friend" label="Invite a friend" />
+    <StartButton opponent="computer" label="Play the computer" />
   </nav>;
 
   return <>

@@ -3,9 +3,10 @@ import { useRoom } from "@trunkline/rooms/react";
 import { useEffect, useState } from "react";
 import { ROWS, cell, turnOf } from "../server/game.ts";
 import { game, showFailure } from "./connection.ts";
-import { FindButton } from "./FindButton.tsx";
 import { InviteLink } from "./InviteLink.tsx";
 import { Notice } from "./Notice.tsx";
+import { StartButton } from "./StartButton.tsx";
+import { resumeSearch } from "./updates.ts";
 
 function Players({ players, ownSeat }: { players: readonly { name: string; online: boolean }[]; ownSeat: number }) {
   return players.map(({ name, online }, seat) =>
@@ -35,9 +36,11 @@ function Board({ state, enabled, onDrop }: BoardProps) {
     if (state.lastCell === cell(x, y)) return "last";
   }
 
+  // Unlike `disabled`, `aria-disabled` lets a button keep the keyboard focus.
+  const isOpen = (x: number) => enabled && state.columns[x].length < ROWS;
   return <div className="board">
     {state.columns.map((column, x) =>
-      <button key={x} aria-label={`Column ${x + 1}`} disabled={!enabled || column.length === ROWS} onClick={() => onDrop(x)}>
+      <button key={x} aria-label={`Column ${x + 1}`} aria-disabled={!isOpen(x)} onClick={() => isOpen(x) && onDrop(x)}>
         {Array.from({ length: ROWS }, (_, y) =>
           <i key={y} className={y < column.length ? `seat${column[y]}` : undefined} data-mark={markOf(x, y)} />)}
       </button>)}
@@ -51,13 +54,19 @@ function onMoveFailed(error: unknown) {
 }
 
 export function Match({ id }: { id: string }) {
-  const { state, status, waiting, error, drop, playComputer } = useRoom(game.match, id);
+  const { state, status, waiting, error, drop, playComputer, rematch } = useRoom(game.match, id);
   useEffect(() => {
     scrollTo(0, 0);
 
     // A reload may have lost the last move, so resend it. The match refuses duplicates.
     if (history.state?.move) drop(history.state.move).catch(onMoveFailed);
   }, [drop]);
+
+  // A quick match is deleted if its only player reloads or goes offline while waiting. Put that player back in the queue.
+  useEffect(() => {
+    if (state) sessionStorage.queuedIn = !state.isPrivate && state.players.length < 2 ? id : "";
+    if (isRefusal(error) && sessionStorage.queuedIn === id) resumeSearch();
+  }, [id, state, error]);
 
   if (!state || status === "outdated") return <h2><Notice status={status} waiting={waiting} error={error} /></h2>;
 
@@ -67,7 +76,12 @@ export function Match({ id }: { id: string }) {
     drop(move).catch(onMoveFailed);
   };
 
-  const { players, seat, result, winner, timeLeft } = state;
+  function playAgain() {
+    history.replaceState(null, ""); // the last move must not be resent in the next game
+    rematch().catch(showFailure);
+  }
+
+  const { players, seat, result, winner, timeLeft, isPrivate, rematchBy } = state;
   const turn = turnOf(state);
   const running = players.length === 2 && !result;
   const myTurn = running && turn === seat && status !== "closed";
@@ -80,12 +94,13 @@ export function Match({ id }: { id: string }) {
   }
 
   function clockOrNextStep() {
-    if (result) return <FindButton label="Play again" />;
     if (running) return <Clock key={`${turn} ${timeLeft}`} seat={turn} timeLeft={timeLeft} />; // a new key restarts the clock
-    return <>
-      <InviteLink />
-      <button className="action" onClick={() => playComputer().catch(showFailure)}>Play the computer</button>
-    </>;
+    if (result && !isPrivate) return <StartButton opponent="anyone" label="Play again" />;
+    if (status === "closed") return null;
+    if (rematchBy === seat) return <button className="action" disabled>Rematch offered</button>;
+    if (result) return <button className="action" onClick={playAgain}>{rematchBy === undefined ? "Play again" : "Accept rematch"}</button>;
+    if (isPrivate) return <InviteLink />;
+    return <button className="action" onClick={() => playComputer().catch(showFailure)}>Play the computer</button>;
   }
 
   return <>

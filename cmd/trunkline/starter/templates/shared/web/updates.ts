@@ -33,7 +33,13 @@ export async function updateBeforeSearch() {
   await new Promise(() => {});
 }
 
-/** Returns true once after `updateBeforeSearch` has reloaded the page, so that the player need not click again. */
+/** Returns to the menu, which then searches for a match. */
+export function resumeSearch() {
+  sessionStorage.searching = "yes";
+  location.replace("#");
+}
+
+/** Returns true once after `updateBeforeSearch` or `resumeSearch`, so that the player need not click again. */
 export function takeInterruptedSearch() {
   const wasSearching = "searching" in sessionStorage;
   sessionStorage.removeItem("searching");

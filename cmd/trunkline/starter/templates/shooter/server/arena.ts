@@ -1,14 +1,14 @@
-import { RealtimeRoom, input, seats } from "@trunkline/rooms";
+import { RealtimeRoom, input, lagCompensation, seats } from "@trunkline/rooms";
 import { z } from "zod";
 import { Leaderboard } from "./leaderboard.ts";
 import { applyInput, newGame, step, takeSeat } from "./rules.ts";
-import { OLDEST_CLIENT, SEATS, TICK_MS, VERSION, isTimeUp, shipOf, standings } from "./state.ts";
+import { OLDEST_CLIENT, SEATS, TICK_MS, VERSION, hasOwner, isTimeUp, shipOf, standings } from "./state.ts";
 
 const Axis = z.number().min(-1).max(1);
 const Steering = z.object({ x: Axis, y: Axis, aim: z.number().min(-Math.PI).max(Math.PI), fire: z.boolean() });
 
-/** How long a finished or empty match is kept. */
-const LINGER_MS = 15_000;
+/** How long a finished or empty match is kept. An empty one is paused, and its host may be in another app, sharing the link. */
+const LINGER_MS = 300_000;
 
 /** One match. */
 export class Arena extends RealtimeRoom {
@@ -18,6 +18,7 @@ export class Arena extends RealtimeRoom {
   inputsPerPacket = 1; // twice the packets, but shots reach the backend a tick sooner
   decimals = { x: 1, y: 1, vx: 2, vy: 2, aim: 3 };
   seats = seats(SEATS);
+  asSeen = lagCompensation({ interpolate: ["x", "y"] });
   state = newGame(Number(process.env.MATCH_SECONDS) || 120);
 
   view() {
@@ -32,13 +33,13 @@ export class Arena extends RealtimeRoom {
   }
 
   leave() {
-    if (isTimeUp(this.state)) return; // a player who leaves now still counts in the result
+    if (isTimeUp(this.state)) return;
     shipOf(this.state, this.user)!.bot = true;
     this.alarmAt = Date.now() + LINGER_MS;
   }
 
   steer = input(Steering, (steering) => {
-    if (!isTimeUp(this.state)) applyInput(this.state, shipOf(this.state, this.user)!, steering);
+    if (!isTimeUp(this.state)) applyInput(this.state, shipOf(this.state, this.user)!, steering, this.asSeen());
   });
 
   tick() {
@@ -46,7 +47,9 @@ export class Arena extends RealtimeRoom {
     if (isTimeUp(game)) return;
     step(game);
 
-    if (game.tick >= game.endTick * 0.75 && this.seats.isOpen) this.seats.close();
+    if (game.tick >= game.endTick * 0.75 && this.seats.isOpen) {
+      this.seats.close(game.ships.filter(hasOwner).map(({ id }) => id)); // players who are away now can still return
+    }
     if (isTimeUp(game)) this.alarmAt = Date.now(); // the alarm runs after a commit, so no crash can change the result
   }
 
@@ -59,7 +62,7 @@ export class Arena extends RealtimeRoom {
 
   #finish() {
     const { ships, winner } = standings(this.state);
-    const players = ships.filter(({ bot }) => !bot);
+    const players = ships.filter(hasOwner);
     this.post(Leaderboard).add(players.map(({ id, name, kills }) => ({ user: id, name, kills, won: id === winner?.id })));
     this.state.over = true;
   }

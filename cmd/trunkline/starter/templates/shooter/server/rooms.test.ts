@@ -100,6 +100,21 @@ test("a bullet destroys a ship, which respawns", async (t) => {
   assert.equal(ann.state!.ships[1].health, HEALTH);
 });
 
+test("a shot hits a ship where the shooter saw it, although the ship has moved on", async (t) => {
+  const { ann, tick, edit, place, invite } = await startMatch(t);
+  await invite("bob");
+  await edit((game) => game.tick = 100);
+  await place(0, { x: 500, y: 40 });
+  await place(1, { x: 560, y: 40 });
+  await tick();
+
+  ann.steer(FIRE);
+  ann.steer(FIRE);
+  await place(1, { y: 120 });
+  await tick(2);
+  assert.equal(ann.state!.ships[1].health, HEALTH - 1);
+});
+
 test("a match goes on after a crash, and its result counts once", async (t) => {
   const { app, ann, tick, edit, place, awaitResult } = await startMatch(t);
   await edit((game) => game.endTick = 5);
@@ -142,8 +157,7 @@ test("players leave no rooms behind: a deserted match is deleted, and there is o
   await tick(); // commits Ann's departure, which the crash could otherwise undo
   await app.crash();
   await app.fireAlarm("arena", ann.id);
-  const eve = await invite("eve");
-  assert.equal(eve.state!.ships[0].id, "eve"); // the same ID now opens a new match
+  await assert.rejects(invite("eve"), { code: "not-found" });
 });
 
 test("quick match fills a match in the player's region, until its last quarter", async (t) => {

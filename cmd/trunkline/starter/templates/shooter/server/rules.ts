@@ -1,7 +1,7 @@
 // The game rules: seats, respawns and hits.
 import { botInput } from "./bots.ts";
 import { type Point, SHIELD_TICKS, distance, steer, touches } from "./physics.ts";
-import { type Bullet, type Game, HEALTH, type Ship, type Steering, TICK_RATE, shipOf } from "./state.ts";
+import { type Bullet, type Game, HEALTH, type Ship, type Steering, TICK_RATE, hasOwner, shipOf } from "./state.ts";
 
 const BOTS = ["Blip", "Zap", "Nova", "Pixel", "Comet", "Echo"];
 const RESPAWN_TICKS = 60;
@@ -18,7 +18,7 @@ export function newGame(seconds: number): Game {
 /** Gives a returning player their ship back, or replaces a bot with a new ship. The room's `seats` ensure that there is one. */
 export function takeSeat(game: Game, user: string, name: string) {
   const bots = game.ships.filter(({ bot }) => bot);
-  const unowned = bots.find(({ id }) => id.startsWith("bot:")); // other bots are standing in for players who may return
+  const unowned = bots.find((bot) => !hasOwner(bot)); // other bots are standing in for players who may return
   const ship = shipOf(game, user) ?? unowned ?? bots[0];
 
   if (ship.id !== user) Object.assign(ship, newShip(game, user, name, ship.seat));
@@ -49,23 +49,25 @@ export function step(game: Game) {
   }
 }
 
-/** Moves a ship and its bullets as the client predicts, and then resolves the hits, which only the backend decides. */
-export function applyInput(game: Game, ship: Ship, steering: Steering) {
+/** Moves a ship and its bullets as the client predicts, and resolves the hits. `seen` is the game as it was on the pilot's screen. */
+export function applyInput(game: Game, ship: Ship, steering: Steering, seen = game) {
   steer(ship, steering);
   ship.inputTick = game.tick;
-  ship.bullets = ship.bullets.filter((bullet) => !hit(game, ship, bullet));
+  ship.bullets = ship.bullets.filter((bullet) => !hit(game, seen, ship, bullet));
 }
 
 /** Returns whether a bullet hits an enemy ship, and damages the ship unless it is shielded. A kill scores and schedules a respawn. */
-function hit(game: Game, shooter: Ship, bullet: Bullet) {
-  const victim = game.ships.find((ship) => ship !== shooter && ship.health && touches(bullet, ship));
-  if (!victim) return false;
+function hit(game: Game, seen: Game, shooter: Ship, bullet: Bullet) {
+  const target = seen.ships.find((ship) => ship.seat !== shooter.seat && ship.health && touches(bullet, ship));
+  const victim = target && game.ships[target.seat];
+  if (!victim?.health) return false; // it may have been destroyed since
 
   const isShieldDown = game.tick >= victim.spawnTick + SHIELD_TICKS;
   if (isShieldDown) victim.health--;
 
   if (victim.health === 0) {
-    shooter.kills++;
+    const isStandIn = shooter.bot && hasOwner(shooter);
+    if (!isStandIn) shooter.kills++;
     victim.killer = shooter.name;
     victim.spawnTick = game.tick + RESPAWN_TICKS;
   }

@@ -39,6 +39,9 @@ export type Game = { tick: number; endTick: number; over: boolean; ships: readon
 export const isTimeUp = (game: Game) => game.tick >= game.endTick;
 export const shipOf = (game: Game, user: string) => game.ships.find(({ id }) => id === user);
 
+/** Reports whether a ship belongs to a player, even if a bot is flying it while they are away. */
+export const hasOwner = (ship: Ship) => !ship.id.startsWith("bot:");
+
 /** Returns the ships ranked by kills, and the winner unless it is a draw. */
 export function standings(game: Game) {
   const ships = game.ships.toSorted((a, b) => b.kills - a.kills || +a.bot - +b.bot); // in a tie, players come before bots

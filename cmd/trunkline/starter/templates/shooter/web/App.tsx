@@ -1,14 +1,10 @@
-import { useEffect, useRef, useState, useSyncExternalStore } from "react";
+import { useEffect, useRef, useState } from "react";
 import { Leaderboard } from "./Leaderboard.tsx";
 import { Match } from "./Match.tsx";
+import { NO_SUCH_MATCH, isMatchID, onHashChange, useHash } from "./address.ts";
 import { client, saveNickname } from "./connection.ts";
 import { COLORS, HULL } from "./shapes.ts";
 import { takeInterruptedSearch, updateBeforeSearch } from "./updates.ts";
-
-function onHashChange(notify: () => void) {
-  addEventListener("hashchange", notify);
-  return () => removeEventListener("hashchange", notify);
-}
 
 /** Draws the game's logo: two ships firing at each other. */
 function Logo() {
@@ -20,9 +16,10 @@ function Logo() {
   </svg>;
 }
 
-/** Shows the start screen, or the match in the URL once this tab has entered it. The URL doubles as the invite link. */
+/** Shows the start screen, or the match in the URL once this tab has entered it. */
 export function App() {
-  const match = useSyncExternalStore(onHashChange, () => /^#([\w-]{1,40})$/.exec(location.hash)?.[1]);
+  const hash = useHash();
+  const match = isMatchID(hash) ? hash : undefined;
   const [arena, setArena] = useState(() => match && match === sessionStorage.entered ? client.arena(match) : undefined); // after a reload
   const [nickname, setNickname] = useState<string>(localStorage.nickname ?? "");
   const [search, setSearch] = useState({ busy: false, error: "" });
@@ -54,15 +51,16 @@ export function App() {
       location.hash = found.id;
       setArena(found);
       setSearch({ busy: false, error: "" });
-    } catch (error) {
+    } catch (failure) {
       location.hash = "";
-      setSearch({ busy: false, error: (error as Error).message });
+      setSearch({ busy: false, error: (failure as Error).message });
     }
   }
 
   if (arena) return <Match arena={arena} playAgain={() => enter()} />;
 
   const action = match ? "Join the match" : "Play";
+  const error = hash && !match ? NO_SUCH_MATCH : search.error;
   return <main className="screen start">
     <form ref={form} onSubmit={(event) => {
       event.preventDefault();
@@ -74,7 +72,7 @@ export function App() {
       <input name="nickname" aria-label="Your name" placeholder="Your name" maxLength={16} autoComplete="nickname"
         value={nickname} onChange={(event) => setNickname(event.target.value)} />
       <button className="primary" disabled={search.busy}>{search.busy ? "Finding a match…" : action}</button>
-      {search.error && <p role="alert">{search.error}</p>}
+      {error && <p role="alert">{error}</p>}
       <small className="mouse"><kbd>W</kbd><kbd>A</kbd><kbd>S</kbd><kbd>D</kbd> to fly, the mouse to aim and fire</small>
       <small className="touch">Left thumb to fly, right thumb to aim and fire</small>
     </form>

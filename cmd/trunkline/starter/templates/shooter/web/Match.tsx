@@ -2,6 +2,7 @@ import { isRefusal, networkOf } from "@trunkline/rooms/play";
 import { useEffect, useReducer, useRef, useState } from "react";
 import { type Game, HEALTH, type Ship, TICK_RATE, shipOf, standings } from "../server/state.ts";
 import { Leaderboard } from "./Leaderboard.tsx";
+import { NO_SUCH_MATCH } from "./address.ts";
 import { type ArenaHandle, client } from "./connection.ts";
 import { play } from "./play.ts";
 import { COLORS } from "./shapes.ts";
@@ -81,7 +82,7 @@ function explainEnd({ status, error }: ArenaHandle) {
   if (status === "outdated") return "Updating the game…";
   if (status !== "closed") return undefined;
   if (!isRefusal(error)) return error?.message ?? "The match has ended";
-  return { full: "This match is full", closed: "This match is almost over" }[error.code] ?? "The match has ended";
+  return { full: "This match is full", closed: "This match is over, or about to end" }[error.code] ?? NO_SUCH_MATCH;
 }
 
 export function Match({ arena, playAgain }: { arena: ArenaHandle; playAgain: () => void }) {
