@@ -141,6 +141,9 @@ func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 				passTasksAndReceipts(t, old)
 				exchangeDeltas(t, old)
 			}
+			if commit == "265c167f" {
+				mixQuickMatch(t, old)
+			}
 		})
 	}
 }

@@ -99,6 +99,14 @@ func passTasksAndReceipts(t *testing.T, old oldRelease) {
 	}
 }
 
+// mixQuickMatch needs the packages that passTypedRoom has linked.
+func mixQuickMatch(t *testing.T, old oldRelease) {
+	t.Run("quick match", func(t *testing.T) {
+		t.Parallel()
+		run(t, ".", "env", "TRUNKLINE="+harness.Binary(t), "node", "testdata/matching-mix.test.mjs", old.checkout)
+	})
+}
+
 func (g *typedGame) join(user, checkout string) {
 	cmd := exec.Command("node", "testdata/typed-client.mjs", checkout, "http://"+g.node.Client, g.app.ID, g.app.IssueToken(g.T, g.node, user))
 	input, err := cmd.StdinPipe()

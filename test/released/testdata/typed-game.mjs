@@ -10,8 +10,9 @@ import { directoryBucket, issueToken, readRoom } from "../../../sdk/js/backend/b
 import { App, LONG_GRACE, startBinary, until } from "../../../sdk/js/test/node.js";
 import { tempDir } from "../../../sdk/js/test/stores.js";
 
-const binary = process.env.TRUNKLINE, { idOf } = await import("../../../sdk/js/test/typed.js"); // that import replaces the variable
-const node = await startBinary(binary, LONG_GRACE);
+const binary = process.env.TRUNKLINE;
+export const { idOf } = await import("../../../sdk/js/test/typed.js"); // that import replaces the variable
+export const node = await startBinary(binary, LONG_GRACE);
 
 /** Loads a checkout's packages through their public entry points. @param {string} name @param {string} checkout */
 async function loadVersion(name, checkout) {
@@ -19,7 +20,8 @@ async function loadVersion(name, checkout) {
   const load = (specifier) => import(pathToFileURL(require.resolve(specifier)).href);
   const [rooms, client, backend] = await Promise.all(["@trunkline/rooms", "@trunkline/rooms/client", "@trunkline/backend"].map(load));
   const server = rooms.task && await load("@trunkline/rooms/server"); // 0.6.0 has neither
-  return { name, rooms, client, backend, server, WebSocket: require("ws") };
+  const play = rooms.seats && await load("@trunkline/rooms/play");
+  return { name, rooms, client, backend, server, play, WebSocket: require("ws") };
 }
 
 export const old = await loadVersion("old", process.argv[2]), today = await loadVersion("new", fileURLToPath(new URL("../../..", import.meta.url)));

@@ -36,15 +36,17 @@ async function play(seed, { count, partySizes = [1], crashes = 0 }) {
     page.game.table.match({ party, signal: controller.signal }).then((room) => player.room = room, (error) => player.error = error);
     if (fate !== "cancels" && fate !== "vanishes") return;
     setTimeout(() => {
-      player.goneAt = Date.now();
-      if (fate === "vanishes") return page.vanish();
+      const noticedAfter = fate === "vanishes" ? pick([0, 0, 8000]) : 0; // a connection is reset, or goes silent
+      player.goneAt = Date.now() + noticedAfter;
+      if (fate === "vanishes") return page.vanish(noticedAfter);
       controller.abort();
       void player.room?.close();
     }, random() * pick([200, 500, 4000]));
   }
 
   for (let i = 0; i < ARRIVALS; i++) {
-    const fates = Array.from({ length: pick(partySizes) }, () => pick(["stays", "stays", "stays", "stays", "cancels", "vanishes", "refused"]));
+    const fates = Array(pick(partySizes)).fill("stays");
+    fates[pick([...fates.keys()])] = pick(["stays", "stays", "stays", "stays", "cancels", "vanishes", "refused"]);
     const party = fates.map((fate, member) => `${fate}-${i}-${member}`);
     party.forEach((user, member) => setTimeout(() => arrive(user, party, fates[member]), member * random() * 1000));
     if (random() < crashes) setTimeout(() => cluster.crash("table-match"), random() * 500);

@@ -187,6 +187,18 @@ test("a party holds no seats until all of its members search", async (t) => {
   assert.deepEqual([playersOf(ann), bob.room.id], [["ann,dan,eve"], cat.room.id]);
 });
 
+test("a new room learns of its party, although the matchmaker crashes before it opens", async (t) => {
+  const { cluster, search, seat } = open(t, 3), party = ["bob", "cat"];
+  await Promise.all([search("dan", { party: ["dan", "eve"] }), seat("eve", { party: ["dan", "eve"] })]); // stores the matchmaker
+  let isOnTheWay = false;
+  const friends = party.map((user) => search(user, { party, onDial: (name) => isOnTheWay ||= name !== "table-match" }));
+  await until(() => isOnTheWay);
+  await cluster.load("table-match").do(() => {});
+  cluster.crash("table-match");
+  await until(() => friends.every(({ room }) => room));
+  assert.deepEqual(cluster.load(`table:${friends[0].room.id}`).data.host.seating.partyOf("cat"), party);
+});
+
 test("a room stays listed while its player waits, even if its reports are slow, and expires once it is gone", async (t) => {
   const { cluster, seat, listed } = open(t), { room, page } = await seat("ann");
   for (let second = 0; second < 600; second += 5) {
@@ -202,14 +214,15 @@ test("a room stays listed while its player waits, even if its reports are slow, 
 });
 
 test("one client's calls of find are limited, and leave one listing", async (t) => {
-  const { cluster, listed } = open(t), matchmaker = cluster.open("ann").game["table-match"](), skipped = [];
+  const { cluster } = open(t), matchmaker = cluster.open("ann").game["table-match"](), skipped = [];
   let refusal;
   (async () => {
     for (let i = 0; i < 20; i++) skipped.push(await matchmaker.find(skipped));
     await Promise.all(Array.from({ length: 100 }, () => matchmaker.find([])));
   })().catch((error) => refusal = error.code);
   await until(() => refusal);
-  assert.deepEqual([refusal, new Set(skipped).size, listed().length], ["rate-limited", 20, 1]);
+  const mayOpen = skipped.filter((id) => cluster.load("table-match").data.directory.open(id, "ann"));
+  assert.deepEqual([refusal, new Set(skipped).size, mayOpen.length], ["rate-limited", 20, 1]);
 });
 
 test("the size of a room's reports does not depend on its number of users", async (t) => {

@@ -57,10 +57,10 @@ export class Directory {
     return false;
   }
 
-  /** @returns {SavedListing[]} */
+  /** It omits the rooms that have yet to open, because they could not learn of their parties after a crash. @returns {SavedListing[]} */
   save() {
     this.#sweep();
-    const listings = [...this.#listings.values()].filter(({ count, isNew }) => isNew || count > 0 && count < this.#seats);
+    const listings = [...this.#listings.values()].filter(({ count }) => count > 0 && count < this.#seats);
     return listings.map(({ id, region, users, count, away, until }) => ({ id, region, users, count, away, until, reserved: [], deadlines: [] }));
   }
 
