@@ -11,6 +11,9 @@ type RoomActivity struct {
 	LastHandler    string    `json:"lastHandler,omitempty"` // of the last such failure, like Assignment.FailedHandler
 	LastErrorAt    time.Time `json:"lastErrorAt,omitzero"`
 	LastFunction   string    `json:"lastFunction,omitempty"` // the application's own function within LastHandler, such as "match.view"
+	// DroppedMessages counts the unreliable messages that the backend has dropped under congestion since it loaded the room.
+	DroppedMessages uint64    `json:"droppedMessages,omitempty"`
+	LastDropAt      time.Time `json:"lastDropAt,omitzero"`
 }
 
 // RoomTicks holds the requested interval, the actual rate and the mean duration of a room's ticks in the last few seconds. If the room

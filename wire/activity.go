@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// Activity is what a backend has measured in one of its rooms: the ticks of its game loop, and its handlers' errors. It travels in the User
-// field of a TraceActivity frame, with each numeric field in order as a u64. Later versions may append fields.
+// Activity is what a backend has measured in one of its rooms: the ticks of its game loop, its handlers' errors and its dropped messages.
+// It travels in the User field of a TraceActivity frame, with each numeric field in order as a u64. Later versions may append fields.
 type Activity struct {
 	// These fields describe the last few seconds of the room's game loop, or of the fastest loop if the room has several.
 	IntervalMicros uint64 // the time between two ticks that the room has asked for; 0 without a game loop
@@ -19,8 +19,14 @@ type Activity struct {
 	Errors          uint64
 	LastHandler     Handler
 	SinceLastMicros uint64
-	// LastFunction is the application's name for the function that caused the last error. It has a u8 length prefix, and is omitted if empty.
+	// LastFunction is the application's name for the function that caused the last error. It has a u8 length prefix, and is omitted if it is
+	// empty and nothing follows.
 	LastFunction string
+
+	// These count the unreliable messages that the backend has dropped under congestion since the room was loaded, and give the age of the
+	// last one. They are omitted if there is none.
+	Dropped         uint64
+	SinceDropMicros uint64
 }
 
 const activitySize = 7 * 8
@@ -30,8 +36,12 @@ func (a *Activity) Append(dst []byte) []byte {
 	for _, field := range []uint64{a.IntervalMicros, a.Ticks, a.SpanMicros, a.BusyMicros, a.Errors, uint64(a.LastHandler), a.SinceLastMicros} {
 		dst = binary.BigEndian.AppendUint64(dst, field)
 	}
-	if name := CleanFunctionName(a.LastFunction); name != "" {
+	if name := CleanFunctionName(a.LastFunction); name != "" || a.Dropped > 0 {
 		dst = append(append(dst, byte(len(name))), name...)
+	}
+	if a.Dropped > 0 {
+		dst = binary.BigEndian.AppendUint64(dst, a.Dropped)
+		dst = binary.BigEndian.AppendUint64(dst, a.SinceDropMicros)
 	}
 	return dst
 }
@@ -47,8 +57,16 @@ func (a *Activity) Decode(b []byte) error {
 		IntervalMicros: field(0), Ticks: field(1), SpanMicros: field(2), BusyMicros: field(3),
 		Errors: field(4), LastHandler: Handler(min(field(5), math.MaxUint16)), SinceLastMicros: field(6),
 	}
-	if rest := b[activitySize:]; len(rest) > 0 && int(rest[0]) < len(rest) {
-		a.LastFunction = CleanFunctionName(string(rest[1:][:rest[0]]))
+
+	rest := b[activitySize:]
+	if len(rest) == 0 || int(rest[0]) >= len(rest) {
+		return nil
+	}
+	name, drops := rest[1:][:rest[0]], rest[1:][rest[0]:]
+	a.LastFunction = CleanFunctionName(string(name))
+	if len(drops) >= 16 && binary.BigEndian.Uint64(drops) > 0 {
+		a.Dropped = binary.BigEndian.Uint64(drops)
+		a.SinceDropMicros = binary.BigEndian.Uint64(drops[8:])
 	}
 	return nil
 }

@@ -44,6 +44,20 @@ func TestActivityCarriesACleanFunctionName(t *testing.T) {
 	}
 }
 
+func TestActivityCarriesDroppedMessagesAfterTheName(t *testing.T) {
+	for name, prefix := range map[string]string{"": "00", "a.b": "03612e62"} {
+		want := Activity{LastFunction: name, Dropped: 16, SinceDropMicros: 1_000_000}
+		encoded := want.Append(nil)
+		if got := hex.EncodeToString(encoded[activitySize:]); got != prefix+"0000000000000010"+"00000000000f4240" {
+			t.Errorf("encoded as %s", got)
+		}
+		var got Activity
+		if err := got.Decode(encoded); err != nil || got != want {
+			t.Errorf("decoded as %+v, %v", got, err)
+		}
+	}
+}
+
 func FuzzActivity(f *testing.F) {
 	golden, _ := hex.DecodeString(goldenActivity)
 	f.Add(golden)

@@ -9,17 +9,23 @@ import (
 )
 
 // describeActivity converts a backend's measurements of a room to their API form: the handler errors that the room has survived, with the
-// last one's handler and time, and the interval, rate and average duration of its ticks. It returns nil if a is nil.
+// last one's handler and time, its dropped messages, and the interval, rate and average duration of its ticks. It returns nil if a is nil.
 func describeActivity(a *wire.Activity, now time.Time) *admin.RoomActivity {
 	if a == nil {
 		return nil
 	}
 
-	out := &admin.RoomActivity{SurvivedErrors: a.Errors}
+	ago := func(micros uint64) time.Time {
+		return now.Add(-time.Duration(min(micros, math.MaxInt64/1000)) * time.Microsecond).UTC()
+	}
+	out := &admin.RoomActivity{SurvivedErrors: a.Errors, DroppedMessages: a.Dropped}
+	if a.Dropped > 0 {
+		out.LastDropAt = ago(a.SinceDropMicros)
+	}
 	if a.Errors > 0 {
 		out.LastHandler = a.LastHandler.String()
 		out.LastFunction = a.LastFunction
-		out.LastErrorAt = now.Add(-time.Duration(min(a.SinceLastMicros, math.MaxInt64/1000)) * time.Microsecond).UTC()
+		out.LastErrorAt = ago(a.SinceLastMicros)
 	}
 	if a.IntervalMicros == 0 {
 		return out
