@@ -16,7 +16,7 @@ import (
 // version of this file.
 const tickWindow = 2 * time.Second
 
-// roomActivity measures a room's ticks, and counts the failures that the room survives. The node asks for both when an operator
+// roomActivity measures a room's ticks, and counts its survived failures and its dropped messages. The node asks for them when an operator
 // inspects the room. It is safe for concurrent use, so the backend can answer even while one of the room's handlers hangs.
 type roomActivity struct {
 	hasTicks atomic.Bool // meters is not empty; commits read this flag without taking the lock
@@ -26,6 +26,8 @@ type roomActivity struct {
 	errors      uint64
 	lastHandler wire.Handler // of the last error
 	lastError   time.Time
+	dropped     uint64
+	lastDrop    time.Time
 }
 
 // tickMeter counts the ticks of one call of Every, in the current window and the one before it.
@@ -80,6 +82,14 @@ func (a *roomActivity) countError(handler wire.Handler) {
 	a.lastError = lease.Now()
 }
 
+// countDrop counts an unreliable message that was dropped under congestion.
+func (a *roomActivity) countDrop() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.dropped++
+	a.lastDrop = lease.Now()
+}
+
 func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,6 +107,10 @@ func (a *roomActivity) measure(now time.Time) (out wire.Activity) {
 		out.Errors = a.errors
 		out.LastHandler = a.lastHandler
 		out.SinceLastMicros = wholeMicros(now.Sub(a.lastError))
+	}
+	if a.dropped > 0 {
+		out.Dropped = a.dropped
+		out.SinceDropMicros = wholeMicros(now.Sub(a.lastDrop))
 	}
 	return out
 }

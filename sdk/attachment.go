@@ -299,7 +299,7 @@ func (att *attachment) RoundTrip(channel, micros uint32) {
 	}
 	if silent != in.silent {
 		in.silent = silent
-		att.enqueue(s.room, event{kind: evTask, do: func() { s.handleSilence(att, channel, silent) }}, nil)
+		att.enqueue(s.room, event{kind: evTask, session: s, do: func() { s.handleSilence(att, channel, silent) }}, nil)
 	}
 }
 

@@ -17,6 +17,7 @@ const (
 	evRejoined                       // the players of a loaded room have returned, or their time is up
 	evMove                           // the node asks the backend to save and release the room
 	evTask                           // the SDK itself has work for the room
+	evTick                           // a tick is due; it overtakes the other events
 	evSave                           // a commit is due or has ended
 	evRelease                        // Release was called for a stored room
 	evCommit                         // a detached response waits for a commit
@@ -36,11 +37,12 @@ type event struct {
 	initialized bool        // evGone: NewRoom or Load had succeeded
 	channel     uint32      // the session's channel on att
 	att         *attachment // the tunnel that has caused the event, or nil
+	turn        int32       // set by reorder
 	session     *Session    // nil unless the event concerns one
 	request     *request    // evRequest, evCommit, evPost
 	seq         uint64      // evData, evRepeat: the message's number; evPost: its index; evExpireSession: Session.binds when the wait began
 	from, to    int
-	do          func()     // evDo, evTask: the function to run
+	do          func()     // evDo, evTask, evTick: the function to run
 	done        chan error // evDo, evCommit: receives the result
 }
 
@@ -66,16 +68,17 @@ type batch struct {
 type inbox struct {
 	batch
 	spare   batch // owned by the worker
+	carried int   // the number of events that the worker has kept from earlier batches, as of its last call of takeBacklog
 	running bool  // a worker is taking the events or is about to start
 	stopped bool  // the room accepts no more events
 }
 
-func (in *inbox) overloaded() bool { return len(in.events) >= backlogThreshold }
+func (in *inbox) overloaded() bool { return len(in.events)+in.carried >= backlogThreshold }
 
 // add queues e and a copy of payload. If first is true, the room was idle and the caller must start a worker. queued is false
-// if the room has stopped, or if e is an unreliable message and the inbox is overloaded or would exceed maxUnreliableBytes.
+// if the room has stopped, or if e is an unreliable message and the inbox has reached backlogThreshold or would exceed maxUnreliableBytes.
 func (in *inbox) add(e event, payload []byte) (first, queued bool) {
-	if in.stopped || e.kind == evUnreliable && (len(in.arena)+len(payload) > maxUnreliableBytes || in.overloaded()) {
+	if in.stopped || e.kind == evUnreliable && (len(in.arena)+len(payload) > maxUnreliableBytes || len(in.events) >= backlogThreshold) {
 		return false, false
 	}
 	if in.overloaded() && len(in.events) == cap(in.events) {
@@ -94,17 +97,21 @@ func (in *inbox) add(e event, payload []byte) (first, queued bool) {
 // the events remain, it grows the inbox to postpone the next scan.
 func (in *inbox) trim() {
 	n := len(in.events)
-	in.events = slices.DeleteFunc(in.events, func(e event) bool {
-		return e.kind == evOpen && e.session.left || e.kind == evRequest && e.request.state == exchangeEnded
-	})
+	in.events = slices.DeleteFunc(in.events, isObsolete)
 	if len(in.events) > n/2 { // the scan freed little space, so grow the inbox to postpone the next scan
 		in.events = slices.Grow(in.events, n)
 	}
 }
 
+// isObsolete reports whether trim may remove an event. The caller holds Room.mu.
+func isObsolete(e event) bool {
+	return e.kind == evOpen && e.session.left || e.kind == evRequest && e.request.state == exchangeEnded
+}
+
 // take removes and returns the queued events, and puts the spare batch in their place. If there are none, ok is false: the room becomes
 // idle, and its worker must stop taking events.
 func (in *inbox) take() (b batch, ok bool) {
+	in.carried = 0
 	in.running = len(in.events) > 0
 	if in.running {
 		b = in.batch
@@ -113,14 +120,17 @@ func (in *inbox) take() (b batch, ok bool) {
 	return b, in.running
 }
 
-// recycle keeps the buffers of a handled batch for the next batch. It drops a buffer that a backlog has made too large. It needs no lock.
-func (in *inbox) recycle(b batch) {
+// recycle keeps the buffers of a handled batch for the next batch. It needs no lock.
+func (in *inbox) recycle(b batch) { in.spare = b.emptied() }
+
+// emptied clears a batch, and returns an empty one with those of its buffers that are small enough to keep.
+func (b batch) emptied() (empty batch) {
 	clear(b.events)
-	in.spare = batch{}
 	if cap(b.events) <= 2*backlogThreshold {
-		in.spare.events = b.events[:0]
+		empty.events = b.events[:0]
 	}
 	if cap(b.arena) <= maxSpareArena {
-		in.spare.arena = b.arena[:0]
+		empty.arena = b.arena[:0]
 	}
+	return empty
 }

@@ -127,8 +127,8 @@ func (r *Room) Do(f func()) error {
 // Every runs f between the room's handlers at a fixed rate, until stop is called or the room leaves this backend. Call it in Load
 // and NewRoom for a game loop. f receives the time since its last call, or since the call of Every.
 //
-// The rate does not drift. Ticks that are missed, because the room is busy or paused, are skipped, so the next one receives a
-// longer time. A panic in f is treated like one in a handler. Every panics if interval is not positive.
+// The rate does not drift, and a due tick runs before queued messages. Ticks that are missed, because a handler is slow or the room is
+// paused, are skipped, so the next one receives a longer time. A panic in f is treated like one in a handler. Every panics if interval is not positive.
 func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (stop func()) {
 	if interval <= 0 {
 		panic("sdk: the interval of Room.Every must be positive")
@@ -176,7 +176,9 @@ func (r *Room) BroadcastUnreliable(data []byte) error { return r.broadcast(nil, 
 func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 	return r.send(nil, len(data), unreliable, func() {
 		if r.att != nil {
-			r.sendToAll(except, data, unreliable)
+			if dropped := r.sendToAll(except, data, unreliable); dropped {
+				r.activity.countDrop()
+			}
 		}
 
 		if unreliable {

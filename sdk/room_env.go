@@ -74,9 +74,19 @@ func (env *roomEnv) lastTunnel() *attachment {
 	return env.uplinkAtt
 }
 
+// inTick calls f, whose unreliable messages then pass or are dropped together.
+func (env *roomEnv) inTick(f func()) {
+	env.mu.Lock()
+	up := env.up
+	env.mu.Unlock()
+	up.BeginTick()
+	defer up.EndTick()
+	f()
+}
+
 // sendToAll sends a message to all of the room's sessions but except, in one Broadcast frame. The frame can exclude only one channel, so
-// that session's other channels are muted around it. The caller holds env.mu.
-func (env *roomEnv) sendToAll(except *Session, data []byte, unreliable bool) {
+// that session's other channels are muted around it. It reports whether congestion has dropped the message. The caller holds env.mu.
+func (env *roomEnv) sendToAll(except *Session, data []byte, unreliable bool) (dropped bool) {
 	var newest uint32
 	var older []uint32
 	if except != nil && len(except.openChannels()) > 0 {
@@ -90,10 +100,11 @@ func (env *roomEnv) sendToAll(except *Session, data []byte, unreliable bool) {
 	for _, channel := range older {
 		env.up.Mute(channel)
 	}
-	env.up.ToAll(newest, data, unreliable)
+	dropped = env.up.ToAll(newest, data, unreliable)
 	for _, channel := range older {
 		env.up.Join(channel)
 	}
+	return dropped
 }
 
 // returnCredit returns the flow control credit for an n-byte message to the node, even if the room has ended. It does nothing if the room

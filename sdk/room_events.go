@@ -62,7 +62,7 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		r.handleRejoined()
 	case evMove:
 		r.handleMove(e.att)
-	case evTask:
+	case evTask, evTick:
 		e.do()
 	case evRelease:
 		r.handleRelease(e.att)
@@ -92,7 +92,7 @@ func (r *Room) handleDo(f func()) error {
 func (r *Room) startTicks(t *ticker, f func(elapsed time.Duration)) {
 	r.mu.Lock() // the first tick must find t.timer
 	defer r.mu.Unlock()
-	tick := event{kind: evTask, do: func() { r.tick(t, f) }}
+	tick := event{kind: evTick, do: func() { r.tick(t, f) }}
 	t.timer = time.AfterFunc(t.interval, func() { r.worker.post(tick) })
 	context.AfterFunc(t.ctx, func() { t.timer.Stop() })
 }
@@ -122,7 +122,7 @@ func (r *Room) tick(t *ticker, f func(elapsed time.Duration)) {
 	}
 	elapsed, late := t.begin(lease.Now())
 	r.commits.Ticked(late)
-	r.callTimer(wire.HandlerEvery, func() { f(elapsed) })
+	r.callTimer(wire.HandlerEvery, func() { r.inTick(func() { f(elapsed) }) })
 	r.activity.ticked(t.meter, t.last, lease.Now())
 	if t.ctx.Err() == nil {
 		t.timer.Reset(t.planNext(lease.Now()))

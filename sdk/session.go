@@ -175,7 +175,9 @@ func (s *Session) sendLocked(data []byte, unreliable bool) {
 	if !unreliable {
 		s.sendReliable(data)
 	} else if len(s.openChannels()) > 0 {
-		s.room.up.ToSession(s.channel, 0, data, true)
+		if dropped := s.room.up.ToSession(s.channel, 0, data, true); dropped {
+			s.room.activity.countDrop()
+		}
 	}
 }
 

@@ -112,7 +112,7 @@ func (u *unsavableSearch) watch(e *event, handle func()) {
 }
 
 // timeInbox marks the room as stalled by the search for the cause of a failed Save, and queues a task that ends the stall. The stall thus
-// lasts until the events now in the inbox are handled, because the room's next tick waits behind them.
+// lasts until the events now in the inbox are handled.
 func (u *unsavableSearch) timeInbox() {
 	if u.timing {
 		return

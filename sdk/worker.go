@@ -3,6 +3,8 @@ package sdk
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/protocol/lease"
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -22,12 +24,14 @@ type worker struct {
 	*roomEnv
 	room dispatcher // never changes
 
-	inbox inbox // guarded by mu
+	inbox    inbox        // guarded by mu
+	dueTicks atomic.Int32 // the evTick events that are queued; it grows only under mu
 
 	// The goroutine that runs the worker owns the fields below. The tunnel's reader sets previousFinished before the first event.
 	previousFinished <-chan struct{} // closed when Gone has returned for the previous room with this ID; nil after that, or without one
 	pendingAcks      []pendingAck    // one for each session whose unacked is set
 	beforeJoin       *store.State    // the checkpoint of a new room from before the running Join; nil if there is none
+	nextOvertake     time.Time       // no tick overtakes other events before this time
 }
 
 // post queues an event in the room's inbox, and starts the worker on a goroutine if it is idle. It returns false if the room has stopped.
@@ -39,6 +43,9 @@ func (w *worker) post(e event) bool {
 
 func (w *worker) postLocked(e event) bool {
 	first, queued := w.inbox.add(e, nil)
+	if queued && e.kind == evTick {
+		w.dueTicks.Add(1)
+	}
 	if first {
 		w.b.workers.start(w)
 	}
@@ -54,6 +61,7 @@ func (w *worker) drainInbox() {
 		w.previousFinished = nil
 	}
 
+	var busySince time.Time
 	var att *attachment // outlives w.att, so that output is still flushed after the room detaches
 	for {
 		w.mu.Lock()
@@ -63,8 +71,11 @@ func (w *worker) drainInbox() {
 		if !ok {
 			break
 		}
-		w.handleBatch(b)
-		w.inbox.recycle(b)
+		now := lease.Now()
+		if busySince.IsZero() {
+			busySince = now
+		}
+		w.inbox.recycle(w.handleBatch(b, now, busySince))
 	}
 
 	others := w.b.workers.busy.Add(-1) > 0
@@ -75,12 +86,20 @@ func (w *worker) drainInbox() {
 
 // handleBatch passes a batch of events to the room one by one, and before each waits for the lease and for commits that lag behind. It
 // sends acknowledgements and advances the room's commits at the end, so that the events share them, and also during a long batch.
-func (w *worker) handleBatch(b batch) {
-	now := lease.Now()
+// A due tick replaces the batch with a reordered one, so handleBatch returns the batch that it has finished.
+func (w *worker) handleBatch(b batch, now, busySince time.Time) batch {
 	ackedAt := now
 	advancedAt := now
 
-	for i := range b.events {
+	for i := 0; i < len(b.events); i++ {
+		if w.dueTicks.Load() > 0 && b.events[i].kind != evTick && !now.Before(w.nextOvertake) {
+			w.mu.Lock()
+			b = w.inbox.takeBacklog(batch{b.events[i:], b.arena})
+			w.mu.Unlock()
+			b.reorder(now.Sub(busySince) >= fairAfter)
+			i = 0
+		}
+
 		e := &b.events[i]
 		waited := w.commits.Pause(now, e.message())
 		if waited || !w.b.lease.HeldAt(now) {
@@ -91,7 +110,12 @@ func (w *worker) handleBatch(b batch) {
 		w.room.dispatch(e, b.arena[e.from:e.to:e.to])
 		w.trace.end()
 
+		began := now
 		now = lease.Now()
+		if e.kind == evTick {
+			w.dueTicks.Add(-1)
+			w.nextOvertake = now.Add(min(now.Sub(began), time.Second) / tickYield) // the duration may include a pause of the room
+		}
 		if now.Sub(ackedAt) > flushAfter {
 			ackedAt = now
 			w.sendAcks()
@@ -105,6 +129,7 @@ func (w *worker) handleBatch(b batch) {
 
 	w.sendAcks()
 	w.commits.Advance()
+	return b
 }
 
 // prepare takes a checkpoint, a copy of a stored room's state, if the room's next event needs one, and in that case waits for the lease.

@@ -29,6 +29,7 @@ type mux struct {
 	ready      *muxRoom                 // tail of the circular list of rooms that can send, or nil
 	queued     int                      // bytes in the queues of all rooms
 	waiting    []*muxRoom               // rooms with a sender blocked by CheckSpace
+	turns      turns                    // used only by a backend
 
 	// fetchQueue has the frames of all fetches. It takes turns with the rooms, but belongs to none, because a room that waits for a
 	// response returns no credit. The pointer is constant.

@@ -26,6 +26,7 @@ type muxRoom struct {
 	next          *muxRoom      // next room in the m.ready list; nil unless the room is in it
 	wait          chan struct{} // closed when blocked senders may retry; nil unless the room is in m.waiting
 	minBlocked    int           // size of the smallest message that CheckSpace has blocked
+	round         round         // used only by a backend
 	ended         atomic.Bool   // the room sends no more; it stays set, and may be read without the lock
 
 	chans      map[uint32]struct{} // the IDs of the room's channels; guarded by the lock of m.chans

@@ -97,34 +97,39 @@ func (r *muxRoom) Data(s *Session, seq uint64, payload []byte, unreliable bool) 
 
 // sendMessage adds the message in f.Payload to the batch or to the room's queue, in fragments if necessary. It gives a reliable Broadcast
 // or NewRoom the room's next sequence number. An unreliable message is never queued. It drops a message that is too large or whose room or
-// channel has closed, and at a node also one whose queue is far over its limit.
-func (r *muxRoom) sendMessage(f *wire.Frame) {
+// channel has closed, and at a node also one whose queue is far over its limit. It reports whether it has dropped an unreliable message
+// because of congestion.
+func (r *muxRoom) sendMessage(f *wire.Frame) (congested bool) {
 	payload := f.Payload
 	b := r.m.w.Acquire()
 	defer func() { r.m.w.Release(b) }()
 
 	unreliable := f.Flags&wire.Unreliable != 0
 	if !r.isOpen() {
-		return
+		return false
 	}
 	maySend := f.Type != wire.Data || r.m.chans.recordData(f)
 	if !maySend {
 		r.m.cfg.Counters.total().DroppedChannel.Add(1)
-		return
+		return false
 	}
 	if len(payload) > r.m.cfg.MaxMessage || len(f.User) > wire.MaxUser || unreliable && len(payload) > wire.MaxFragment {
 		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
-		return
+		return false
 	}
 
 	if unreliable {
+		if !r.admitsUnreliable(len(b), len(payload)) {
+			r.m.cfg.Counters.total().DroppedUnreliable.Add(1)
+			return true
+		}
 		b = r.appendUnreliable(b, f)
-		return
+		return false
 	}
 
 	if !r.m.isBackend && len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores CheckSpace and Queued
 		r.m.cfg.Counters.total().DroppedOverrun.Add(1)
-		return
+		return false
 	}
 
 	if f.Type != wire.Data {
@@ -133,7 +138,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	}
 	if len(payload) <= wire.MaxFragment {
 		b = r.appendOrQueue(b, f, len(payload)+messageOverhead)
-		return
+		return false
 	}
 
 	f.Flags |= wire.More
@@ -148,6 +153,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	f.Flags &^= wire.More
 	f.Payload = payload
 	b = r.appendOrQueue(b, f, len(payload))
+	return false
 }
 
 // appendOrQueue appends f to the batch and spends its credit if f can be sent now. Otherwise it adds f to the room's queue, and schedules
@@ -220,16 +226,18 @@ func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 	}
 }
 
-// appendUnreliable appends an unreliable message to the batch, and numbers it if it is for one session. It drops the message if the unsent
-// bytes have reached 2*highWater or would make it stale. Reliable messages start to queue at highWater, so unreliable messages can
-// overtake them. The caller holds the write lock.
-func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
-	drops := !r.m.hasSpace(len(b)-highWater) || r.m.transport.wouldBeStale(len(f.Payload))
-	if drops {
-		r.m.cfg.Counters.total().DroppedUnreliable.Add(1)
-		return b
+// admitsUnreliable reports whether an unreliable message of size bytes may join a batch. A node drops it if the unsent bytes have reached
+// 2*highWater or would make it stale. Reliable messages start to queue at highWater, so unreliable messages can overtake them. The caller
+// holds the write lock.
+func (r *muxRoom) admitsUnreliable(batched, size int) bool {
+	if r.m.isBackend {
+		return r.admitsInRound(batched, size)
 	}
+	return r.m.hasSpace(batched-highWater) && !r.m.transport.wouldBeStale(size)
+}
 
+// appendUnreliable appends an unreliable message to the batch, and numbers it if it is for one session. The caller holds the write lock.
+func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	if f.Type == wire.Data {
 		f.Seq = r.m.chans.nextUnreliable(f.Channel)
 	}

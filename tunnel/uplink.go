@@ -30,13 +30,13 @@ func (u Uplink) Join(channel uint32) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Accept, Channel: channel})
 }
 
-// ToSession sends a message to one session. Unreliable messages are numbered separately and dropped under congestion.
-func (u Uplink) ToSession(channel uint32, seq uint64, payload []byte, unreliable bool) {
+// ToSession sends a message to one session. Unreliable messages are numbered separately and dropped under congestion, which it reports.
+func (u Uplink) ToSession(channel uint32, seq uint64, payload []byte, unreliable bool) (dropped bool) {
 	f := wire.Frame{Type: wire.Data, Channel: channel, Seq: seq, Payload: payload}
 	if unreliable {
 		f.Flags = wire.Unreliable
 	}
-	u.room.sendMessage(&f)
+	return u.room.sendMessage(&f)
 }
 
 // ToUser sends a message to all sessions of a user.
@@ -46,8 +46,8 @@ func (u Uplink) ToUser(user, payload []byte) {
 	})
 }
 
-// ToAll sends a message to all joined sessions. If except is not 0, it skips that channel.
-func (u Uplink) ToAll(except uint32, payload []byte, unreliable bool) {
+// ToAll sends a message to all joined sessions. If except is not 0, it skips that channel. Its result is like ToSession's.
+func (u Uplink) ToAll(except uint32, payload []byte, unreliable bool) (dropped bool) {
 	f := wire.Frame{Type: wire.Broadcast, Room: u.room.id, Epoch: u.room.epoch, Channel: except, Payload: payload}
 	if except != 0 {
 		f.Flags |= wire.Except
@@ -55,7 +55,7 @@ func (u Uplink) ToAll(except uint32, payload []byte, unreliable bool) {
 	if unreliable {
 		f.Flags |= wire.Unreliable
 	}
-	u.room.sendMessage(&f)
+	return u.room.sendMessage(&f)
 }
 
 // CloseSession closes a session once its queued messages are sent. Use it to kick a session or to reply to Handler.Closed.
