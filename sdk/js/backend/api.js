@@ -91,10 +91,12 @@ export class Room {
   /**
    * Starts a commit as soon as possible, despite `saveEvery`, and waits until the store has the room's changes so far. That includes all
    * changes of the running handler, so the result rejects if one of the room's handlers awaits it. It needs the option `store`.
+   * @param {{ lazy?: boolean }} [options] `lazy` lets the commit wait for up to a second. Use it if a message that `skipCommitWhen` has
+   *   exempted turns out to change the room
    * @returns {Promise<boolean>} false if the room has left this backend without that commit, or is new and has accepted no caller
    */
-  committed() {
-    return this.#state.confirmations.add();
+  committed(options) {
+    return this.#state.confirmations.add(options?.lazy === true);
   }
 
   /**
@@ -184,15 +186,16 @@ export class Room {
 
   /**
    * Runs a function between two handlers at a fixed rate, until the room leaves this backend. Call it in `load` for a game loop. The rate
-   * does not drift. Ticks that are missed, because the room is busy or paused, are skipped.
+   * does not drift, and a due tick runs before queued messages. Ticks that are missed, because a handler is slow or the room is paused, are skipped.
    * @param {number} ms the interval, such as `1000 / 60`
    * @param {(elapsed: number) => unknown} action gets the milliseconds since its last call, or since the call of `every`
-   * @param {{ batch?: boolean }} [options] `batch` saves CPU time if `message` only queues inputs for the tick. Unreliable messages then wait
-   *   for the room's next tick or handler, and the first tick may come early, so that several rooms tick together
+   * @param {{ batch?: boolean, when?: () => boolean }} [options] `batch` saves CPU time if `message` only queues inputs for the tick. Unreliable
+   *   messages then wait for the room's next tick or handler, and the first tick may come early, so that several rooms tick together. While
+   *   `when` returns false, ticks are skipped, and the room reports no tick rate
    * @returns {() => void} a function that stops the ticks
    */
   every(ms, action, options) {
-    const ticker = new Ticker(this.#state, ms, action, options?.batch === true);
+    const ticker = new Ticker(this.#state, ms, action, options);
     return () => ticker.stop();
   }
 
@@ -211,12 +214,20 @@ export class Room {
 
   /**
    * Runs a synchronous function for a session, such as a player's queued input in a tick, and returns its result. If it blocks the backend
-   * beyond `functionTimeout`, the cluster locks the session's user out of the room, instead of quarantining the room.
+   * beyond `functionTimeout`, the cluster locks the session's user out of the room, instead of quarantining the room. Its time
+   * counts toward the user's CPU share. While the user is far beyond that, the function is skipped.
    * @template T @param {Session} session @param {() => T} action
-   * @returns {T}
+   * @returns {T | undefined} undefined if it was skipped
    */
   runFor(session, action) {
-    return runFor(session, action);
+    const state = this.#state, payer = state.sessions.payerOf(session);
+    if (state.inbox.skipsWorkOf(payer)) return undefined;
+    const outer = state.fairShare.begin(payer);
+    try {
+      return runFor(session, action);
+    } finally {
+      state.fairShare.end(outer);
+    }
   }
 
   /**

@@ -65,7 +65,9 @@ export class Router {
     /** Handlers start only while the lease is held. */
     this.lease = new Lease(limits.grace, (change) => logGraceChange(log, change));
     this.stalls = new Stalls(log);
-    this.fairShare = new FairShare(this.stalls);
+    this.fairShare = new FairShare();
+    /** A greedy user is delayed again and again. */
+    this.shareWarnings = new LimitedWarning(LOG_INTERVAL_MS);
     /** A store that fails does so for all rooms. */
     this.rejectedCommits = new LimitedWarning(LOG_INTERVAL_MS);
     /** Many rooms may post to a target that fails. */
@@ -134,7 +136,7 @@ export class Router {
     this.app = tunnel.app ?? this.app;
     if (!this.stopping) this.intake = "open";
     for (const room of this.rooms.values()) {
-      room.uplink = new Uplink(tunnel, room.id);
+      room.uplink = new Uplink(tunnel, room.id, room.dropped);
       room.reminder.resume();
       room.sessions.resume();
       room.posts.resume();
@@ -189,7 +191,7 @@ export class Router {
   /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
   async flush() {
     await Promise.all([...this.rooms.values()].map((room) => {
-      room.enqueue(() => room.uplink.drained());
+      room.enqueueBarrier(() => room.uplink.drained());
       return room.idle();
     }));
   }

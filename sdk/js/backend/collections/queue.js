@@ -34,9 +34,21 @@ export class Queue {
 
   /** @param {T} item */
   remove(item) {
-    for (const items of [this.#newest, this.#oldest]) {
-      const index = items.lastIndexOf(item);
-      if (index >= 0) return void items.splice(index, 1);
-    }
+    this.removeLast((other) => other === item);
+  }
+
+  /** Removes the newest item that matches, if any. @param {(item: T) => boolean} matches */
+  removeLast(matches) {
+    const newer = this.#newest.findLastIndex(matches);
+    if (newer >= 0) return void this.#newest.splice(newer, 1);
+    const older = this.#oldest.findIndex(matches);
+    if (older >= 0) this.#oldest.splice(older, 1);
+  }
+
+  /** Moves the items that match ahead of the others. Both groups keep their order. @param {(item: T) => boolean} matches */
+  moveToFront(matches) {
+    const items = this.toArray();
+    this.#newest = items.filter((item) => !matches(item));
+    this.#oldest = items.filter(matches).reverse();
   }
 }

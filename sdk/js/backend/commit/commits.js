@@ -73,12 +73,22 @@ export class Committer {
     this.advance();
   }
 
+  /** Counts a change, and commits it within SAVE_INTERVAL_MS despite `saveEvery`. */
+  requireSoon() {
+    this.#schedule.isRequiredSoon = true;
+    this.#stored.changed();
+  }
+
+  get isHurried() {
+    return this.#schedule.urgent;
+  }
+
   /**
    * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes, and schedules that commit.
-   * @param {string} client @param {number} size
+   * @param {string} client @param {number} size @param {boolean} isExempt whether the message itself needs no commit
    */
-  received(client, size) {
-    this.#schedule.received(client, size);
+  received(client, size, isExempt) {
+    this.#schedule.received(client, size, isExempt);
     this.advance();
   }
 
@@ -314,6 +324,7 @@ export class Committer {
     const queued = this.#queued, now = performance.now();
     if (!queued) return;
     this.#room.dequeue(queued.task);
+    this.#room.chargeLastChange();
     try {
       if (this.#mayStart && this.#schedule.due(now) <= now) await this.start();
     } catch (error) {
@@ -370,6 +381,7 @@ export class Committer {
     this.#rejectedSince = undefined;
     this.#rejections = 0;
     this.#invalidSaves = 0;
+    this.#room.chargeLastChange();
     this.#stored.recordCommit(commit);
     while ((this.#waiters.peek()?.change ?? Infinity) <= commit.change) this.#waiters.shift()?.finish(true);
   }

@@ -4,7 +4,7 @@ import { DeadlockCheck } from "../room/deadlock.js";
 
 const DEADLOCK = "committed: the commit starts only after this handler has returned; call room.committed().then(...) instead of awaiting it";
 
-/** The pending calls of `room.committed`. Each hurries a commit, and resolves with whether the store has the room's changes. */
+/** The pending calls of `room.committed`. Each asks for a commit, and resolves with whether the store has the room's changes. */
 export class Confirmations {
   #room;
   /**
@@ -20,15 +20,16 @@ export class Confirmations {
     this.#deadlocks = new DeadlockCheck(room, DEADLOCK);
   }
 
-  /** @returns {Promise<boolean>} */
-  add() {
+  /** @param {boolean} isLazy @returns {Promise<boolean>} */
+  add(isLazy) {
     const room = this.#room, { stored, commits } = room;
     if (!stored) throw new Error("committed: the backend has no store; set the option store");
     if (!commits || !this.#open) return Promise.resolve(false); // a rollout's copy of a room never commits
 
     return this.#deadlocks.wait((resolve) => {
       this.#open?.push(resolve);
-      commits.hurry();
+      if (isLazy) commits.requireSoon();
+      else commits.hurry();
       commits.after((saved) => {
         if (this.#open?.peek() === resolve) this.#open.shift();
         else this.#open?.remove(resolve);

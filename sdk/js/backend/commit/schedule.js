@@ -20,6 +20,8 @@ const NORMAL_LATENESS_MS = 1.5, LATENESS_FACTOR = 100, MAX_SPACING_MS = 500;
 
 /** Decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O. */
 export class CommitSchedule {
+  /** Whether a lazy call of `room.committed` waits, which overrides `saveEvery`. */
+  isRequiredSoon = false;
   /** Whether a change since the start of the last commit needs the next one at once. */
   urgent = false;
   /** When a failed commit is retried, or undefined unless the last commit has failed. @type {number | undefined} */
@@ -31,6 +33,8 @@ export class CommitSchedule {
   #pauseAfter;
   /** Whether a client waits for its acknowledgement, which overrides `saveEvery`. */
   #awaited = false;
+  /** Whether a reliable message since the start of the last commit needs the next one. */
+  #hasMessages = false;
   /** The moving average of how late the room's ticks are. */
   #lateness = 0;
   #startedAt = -Infinity;
@@ -51,8 +55,8 @@ export class CommitSchedule {
    * Returns the time of the next commit for a room that has uncommitted changes. The first rule that applies decides:
    * - After a failure, it is the time of the retry.
    * - An urgent commit is due now.
-   * - If `saveEvery` is set and no client waits, it is `saveEvery` after the last commit's start.
-   * - With unsaved reliable messages, the commit is due at once, or up to MAX_SPACING_MS after the last start if ticks are late.
+   * - If `saveEvery` is set and nobody waits, it is `saveEvery` after the last commit's start.
+   * - If a reliable message needs it or a client waits, the commit is due at once, or up to MAX_SPACING_MS after the last start if ticks are late.
    * - Otherwise, it is SAVE_INTERVAL_MS after the first call of `due` for these changes.
    * @param {number} now
    */
@@ -60,8 +64,8 @@ export class CommitSchedule {
     this.#changedAt ??= now;
     if (this.retryAt !== undefined) return this.retryAt;
     if (this.urgent) return now;
-    if (this.#saveEvery && !this.#awaited) return this.#startedAt + this.#saveEvery;
-    if (this.#unsaved.size) return this.#startedAt + Math.min(LATENESS_FACTOR * (this.#lateness - NORMAL_LATENESS_MS), MAX_SPACING_MS);
+    if (this.#saveEvery && !this.#awaited && !this.isRequiredSoon) return this.#startedAt + this.#saveEvery;
+    if (this.#hasMessages || this.#awaited) return this.#startedAt + Math.min(LATENESS_FACTOR * (this.#lateness - NORMAL_LATENESS_MS), MAX_SPACING_MS);
     return this.#changedAt + SAVE_INTERVAL_MS;
   }
 
@@ -73,9 +77,10 @@ export class CommitSchedule {
   /**
    * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes. The commit becomes urgent once those
    * reach MAX_UNSAVED.
-   * @param {string} client @param {number} size
+   * @param {string} client @param {number} size @param {boolean} [isExempt] whether the message itself needs no commit
    */
-  received(client, size) {
+  received(client, size, isExempt = false) {
+    this.#hasMessages ||= !isExempt;
     const unsaved = (this.#unsaved.get(client) ?? 0) + size + MESSAGE_COST;
     this.#unsaved.set(client, unsaved);
     this.urgent ||= unsaved >= MAX_UNSAVED;
@@ -117,6 +122,8 @@ export class CommitSchedule {
   clear() {
     this.urgent = false;
     this.#awaited = false;
+    this.#hasMessages = false;
+    this.isRequiredSoon = false;
     this.#changedAt = undefined;
     this.#unsaved.clear();
   }

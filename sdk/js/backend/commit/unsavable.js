@@ -86,8 +86,7 @@ export class UnsavableSearch {
   }
 
   /**
-   * Counts the time until the room has run its waiting tasks as a stall, because the next tick waits behind them. It does nothing while an
-   * earlier call is still counting.
+   * Counts the time until the room has run its waiting tasks as a stall. It does nothing while an earlier call is still counting.
    */
   async #timeInbox() {
     if (this.#timing) return;

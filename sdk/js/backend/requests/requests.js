@@ -47,6 +47,8 @@ export class RoomRequests {
   #uncommitted = 0;
   /** The tasks of the requests that have an Idempotency-Key. @type {WeakSet<Task>} */
   #keyedTasks = new WeakSet();
+  /** The user who is charged for each request. A server's request has none. @type {WeakMap<Exchange, string>} */
+  #payers = new WeakMap();
   #ended = false;
   /** Callbacks that run whenever a request has ended or has begun its response. @type {Set<() => void>} */
   #watchers = new Set();
@@ -64,7 +66,7 @@ export class RoomRequests {
     this.#events = {
       maxBody: router.limits.maxMessage,
       arrived: (exchange) => {
-        room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange)));
+        room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange)), this.#payers.get(exchange));
         this.bypass.advance();
       },
       ended: (exchange) => this.#remove(exchange),
@@ -104,6 +106,7 @@ export class RoomRequests {
     const run = head.post ? this.#postTask(exchange, Buffer.from(frame.client)) : () => this.#runWatched(exchange, caller);
     const task = () => this.#runUnderName(exchange, roomName, run);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
+    if (!head.server && !head.post) this.#payers.set(exchange, caller.user);
     this.bypass.add(exchange, caller, roomName);
     if (this.#waiting.size + this.#uncommitted < MAX_WAITING) return void this.#waiting.set(exchange, task);
     exchange.prepare(Reply.tryLater("too many requests wait for this room; try later", ["retry-after", "1"])).send();
@@ -232,8 +235,7 @@ export class RoomRequests {
 
   /** @param {Exchange} exchange @param {Caller} caller */
   async #run(exchange, caller) {
-    const room = this.#room, { fairShare } = this.#router, payer = caller.server ? "" : caller.user;
-    if (fairShare.delayFor(payer)) await fairShare.wait(payer, room);
+    const room = this.#room, payer = this.#payers.get(exchange);
     if (room.trace.on) await room.trace.begin("request", { index: exchange.id });
     if (!this.#mayBegin(exchange)) return;
 
@@ -241,7 +243,7 @@ export class RoomRequests {
     const refusal = this.#refusal(exchange.head);
     if (refusal) return exchange.prepare(refusal).send();
 
-    if (payer) fairShare.charge(payer, room);
+    if (payer) room.fairShare.charge(payer);
     const reply = await this.#respond(exchange, caller);
     if (reply?.needsCommit) this.#sendAfterCommit(exchange.prepare(reply));
     else exchange.prepare(reply ?? failedReply()).send();

@@ -79,22 +79,35 @@ export class SurvivedErrors {
 }
 
 /**
- * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker and of its
- * survived exceptions. The body is empty if the backend does not have the room.
+ * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker, its
+ * survived exceptions and its dropped messages. The body is empty if the backend does not have the room.
  * @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room]
  */
 export function reportActivity(tunnel, question, room) {
-  const fields = room ? measure(room) : [];
-  const body = Buffer.alloc(8 * fields.length);
-  for (const [i, field] of fields.entries()) body.writeBigUInt64BE(BigInt(field), 8 * i);
-  const name = Buffer.from(room?.failures.survived.lastFunction ?? "");
-  const user = name.length ? Buffer.concat([body, Buffer.of(name.length), name]) : body;
+  const user = room ? encodeActivity(room) : Buffer.alloc(0);
   tunnel.send({ type: TRACE, size: ACTIVITY, room: question.room, epoch: question.epoch, user });
+}
+
+/** @param {RoomState} room */
+function encodeActivity(room) {
+  const parts = [encodeFields(measure(room))];
+  const name = Buffer.from(room.failures.survived.lastFunction);
+  const { count, at } = room.dropped;
+  if (name.length || count) parts.push(Buffer.of(name.length), name);
+  if (count) parts.push(encodeFields([count, micros(performance.now() - at)]));
+  return Buffer.concat(parts);
+}
+
+/** @param {number[]} fields */
+function encodeFields(fields) {
+  const bytes = Buffer.alloc(8 * fields.length);
+  for (const [i, field] of fields.entries()) bytes.writeBigUInt64BE(BigInt(field), 8 * i);
+  return bytes;
 }
 
 /** @param {RoomState} room */
 function measure({ tickers, failures }) {
   const now = performance.now();
-  const [fastest] = [...tickers].map(({ meter }) => meter).sort((a, b) => a.interval - b.interval);
+  const [fastest] = [...tickers].filter(({ isIdle }) => !isIdle).map(({ meter }) => meter).sort((a, b) => a.interval - b.interval);
   return [...fastest?.measure(now) ?? [0, 0, 0, 0], ...failures.survived.measure(now)];
 }

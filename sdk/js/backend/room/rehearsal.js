@@ -61,7 +61,7 @@ class RehearsedFailures extends Failures {
 function deadEnd({ features, alarms, window }) {
   const drop = () => {};
   const tunnel = { features: features & ~FEATURE_TRACE, alarms, window, waiting: new Set(), send: drop, write: drop, scheduleFlush: drop };
-  return /** @type {Tunnel} */ (/** @type {unknown} */ ({ ...tunnel, unfinishedBytes: 0, wouldBeStale: () => false, reportBlocking: drop }));
+  return /** @type {Tunnel} */ (/** @type {unknown} */ ({ ...tunnel, unfinishedBytes: 0, admitsUnreliable: () => true, reportBlocking: drop }));
 }
 
 /**

@@ -11,11 +11,11 @@ import { Deletion } from "./deletion.js";
 import { discard } from "./discard.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
+import { Inbox } from "./inbox.js";
 import { Inquiries } from "../posts/inquiries.js";
 import { RoomKind } from "./kinds.js";
 import { labelOf } from "./label.js";
 import { PostSender } from "../posts/sender.js";
-import { Queue } from "../collections/queue.js";
 import { outsideHandlers } from "./rejections.js";
 import { Rejoins } from "../sessions/rejoins.js";
 import { Reminder } from "./reminder.js";
@@ -28,6 +28,7 @@ import { RoomTrace } from "./trace.js";
 import { UnsavableSearch } from "../commit/unsavable.js";
 import { Uplink } from "../tunnel/uplink.js";
 /** @import { Data } from "../checks.js" */
+/** @import { Entry } from "./inbox.js" */
 /** @import { Router } from "../router.js" */
 /** @import { Ticker } from "./ticker.js" */
 /** @import { Tunnel } from "../tunnel/tunnel.js" */
@@ -65,11 +66,19 @@ export class RoomState {
   copiedOn;
   /** Whether such a copy has tried a fetch that it may not make. */
   isHindered = false;
+  /** Whether a task has started and not finished. */
+  isInTask = false;
+  /** How many unreliable messages the room has dropped under congestion, and when it last did. */
+  dropped = { count: 0, at: 0 };
 
   #router;
-  /** @type {Queue<Task>} */
-  #inbox = new Queue();
   #running = false;
+  /** Wakes the room for the tasks that are held back. @type {NodeJS.Timeout | undefined} */
+  #heldTimer;
+  /** The user whose task ran last. */
+  #lastPayer = "";
+  /** The last change for which a user has asked for a commit. */
+  #lastChange = { payer: "", number: 0 };
   #heartbeatsInTask = 0;
   #initialized = false;
   #accepted = false;
@@ -82,7 +91,9 @@ export class RoomState {
     this.#router = router;
     this.id = id;
     this.epoch = epoch;
-    this.uplink = new Uplink(tunnel, id);
+    this.uplink = new Uplink(tunnel, id, this.dropped);
+    /** @type {Inbox} */
+    this.inbox = new Inbox(this, router);
     /** @type {Room} */
     this.api = new Room(this);
     /** @type {RoomKind} */
@@ -119,6 +130,10 @@ export class RoomState {
     this.inquiries = new Inquiries(this);
   }
 
+  get fairShare() {
+    return this.#router.fairShare;
+  }
+
   get handlers() {
     return this.kind.handlers;
   }
@@ -140,11 +155,6 @@ export class RoomState {
     return this.phase === "active" && !this.#router.stopping;
   }
 
-  /** The number of waiting tasks. */
-  get backlog() {
-    return this.#inbox.length;
-  }
-
   /** The size of each session's send buffer. An older node would never acknowledge its messages. */
   get keepLimit() {
     return this.uplink.tunnel.resumes ? this.#router.limits.keep : 0;
@@ -154,47 +164,103 @@ export class RoomState {
     return this.canSend && !this.#router.lease.held;
   }
 
-  /** @param {Task} task */
-  enqueue(task) {
-    this.#inbox.push(task);
+  /** Queues a task. `Entry` describes the parameters. @param {Task} task @param {string} [payer] @param {() => void} [onHold] */
+  enqueue(task, payer = "", onHold = undefined) {
+    this.inbox.push({ task, payer, type: undefined, onHold });
+    this.wake();
+  }
+
+  /** Queues a task that overtakes the waiting ones. @param {Task} task */
+  enqueueTick(task) {
+    this.inbox.push({ task, payer: "", type: "tick", onHold: undefined });
+    this.wake();
+  }
+
+  /** Queues a task that runs after all earlier ones, even those of a greedy user. @param {Task} task */
+  enqueueBarrier(task) {
+    this.inbox.push({ task, payer: "", type: "barrier", onHold: undefined });
+    this.wake();
+  }
+
+  /**
+   * Queues the task of an unreliable message, which may wait until another task wakes the room, and is dropped if it stays held back.
+   * @param {Task} task @param {string} payer @param {() => void} onHold
+   */
+  enqueueUnreliable(task, payer, onHold) {
+    this.inbox.push({ task, payer, type: "unreliable", onHold });
+    for (const ticker of this.tickers) if (ticker.isBatched && this.inbox.length <= MAX_BATCH) return;
+    this.wake();
+  }
+
+  /** Runs the waiting tasks. */
+  wake() {
     if (this.#running) return;
     this.#running = true;
     outsideHandlers(() => queueMicrotask(() => this.#runTasks()));
   }
 
-  /** Queues the task of an unreliable message, which may wait until another task wakes the room. @param {Task} task */
-  enqueueUnreliable(task) {
-    for (const ticker of this.tickers) if (ticker.isBatched && this.backlog < MAX_BATCH) return this.#inbox.push(task);
-    this.enqueue(task);
-  }
-
   /** Removes a task unless it has started. @param {Task} task */
   dequeue(task) {
-    this.#inbox.remove(task);
+    this.inbox.remove(task);
   }
 
   /** Resolves when the tasks queued so far have finished. @returns {Promise<void>} */
   idle() {
-    return new Promise((resolve) => this.enqueue(resolve));
+    return new Promise((resolve) => this.enqueueBarrier(resolve));
   }
 
   async #runTasks() {
-    let sliceEnd = performance.now() + TIME_SLICE_MS;
-    for (let task = this.#inbox.shift(); task; task = this.#inbox.shift()) {
+    clearTimeout(this.#heldTimer);
+    let start = performance.now();
+    let sliceEnd = start + TIME_SLICE_MS;
+    for (let entry = this.inbox.take(); entry; entry = this.inbox.take()) {
+      const { task } = entry;
       if (this.uplink.congested) await this.#router.stalls.during(this, CAUSES.congestion, this.uplink.drained());
       if (this.commits?.behind) await this.commits.catchUp();
       if (this.stored?.checkpointDue || this.requests.isKeyed(task) || this.expiry.isNew) this.before = await this.stored?.tryCheckpoint();
       while (this.paused) await this.awaitLease();
-      this.#router.fairShare.noteTask(this);
+      const changes = this.stored?.changes;
+      this.#beginTask(entry);
       await task();
-      this.trace.end();
-      this.failures.running = undefined;
-      this.#heartbeatsInTask = 0;
-      if (performance.now() < sliceEnd) continue;
+      this.#endTask(entry, changes);
+
+      const end = performance.now();
+      this.inbox.ran(entry, end - start);
+      start = end;
+      if (end < sliceEnd) continue;
       await nextTurn();
-      sliceEnd = performance.now() + TIME_SLICE_MS;
+      start = performance.now();
+      sliceEnd = start + TIME_SLICE_MS;
     }
     this.#running = false;
+    const { delay } = this.inbox;
+    if (delay < Infinity) this.#heldTimer = setTimeout(() => this.wake(), Math.ceil(delay)).unref();
+  }
+
+  /** @param {Entry} entry */
+  #beginTask({ payer }) {
+    this.isInTask = true;
+    if (payer) this.#lastPayer = payer;
+    this.#router.fairShare.noteTask(this.#lastPayer);
+  }
+
+  /** @param {Entry} entry @param {number | undefined} changesBefore */
+  #endTask({ payer, type }, changesBefore) {
+    this.isInTask = false;
+    this.trace.end();
+    this.failures.running = undefined;
+    this.#heartbeatsInTask = 0;
+
+    if (!payer || !this.stored || this.stored.changes === changesBefore) return;
+    if (type === "unreliable" && !this.commits?.isHurried) return; // the periodic commit is nobody's fault
+    this.#lastChange.payer = payer;
+    this.#lastChange.number = this.stored.changes;
+  }
+
+  /** Charges the user whose change awaits a commit, if any, for the work that follows: a cheap call can cause a costly save or view. */
+  chargeLastChange() {
+    const { payer, number } = this.#lastChange;
+    if (this.stored && this.stored.saved < number) this.#router.fairShare.charge(payer);
   }
 
   /**
@@ -398,7 +464,7 @@ export class RoomState {
   /** Saves the room after its queued messages, reports each client's last handled message, and releases the room. */
   move() {
     const { uplink, id: room, epoch } = this, isActive = () => this.runsHandlers && !uplink.ended;
-    this.enqueue(async () => {
+    this.enqueueBarrier(async () => {
       if (!isActive()) return;
       try {
         await this.save();

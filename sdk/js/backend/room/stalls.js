@@ -31,7 +31,6 @@ export const CAUSES = {
   release: { reason: "moving", text: "the room is leaving its backend, and waits for its requests, for its node or after a failure" },
   lease: { reason: "no-lease", text: "the backend has no lease, because its node is unreachable, slow or without a quorum" },
   congestion: { reason: "congested", text: "the tunnel is congested, because the room sends more than its node can pass on" },
-  fairShare: { reason: "congested", text: "a user's messages take too much CPU time, so they wait while other rooms run" },
 };
 
 /**

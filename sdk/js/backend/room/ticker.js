@@ -14,9 +14,12 @@ export const steppedRooms = new WeakMap();
 
 /** Runs the function of one `room.every` call at a fixed rate, as room tasks. It queues one tick at a time, and skips missed ones. */
 export class Ticker {
+  /** Whether the option `when` has skipped the last tick. */
+  isIdle = false;
   #room;
   #interval;
   #action;
+  #when;
   #phase;
   #start = performance.now();
   #last = this.#start;
@@ -25,8 +28,12 @@ export class Ticker {
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
 
-  /** @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action */
-  constructor(room, interval, action, isBatched = false) {
+  /**
+   * @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action
+   * @param {{ batch?: boolean, when?: () => boolean }} [options]
+   */
+  constructor(room, interval, action, options) {
+    const isBatched = options?.batch === true;
     if (typeof interval !== "number" || !(interval >= 1 && interval <= MAX_INTERVAL_MS)) {
       throw new RangeError(`invalid interval ${interval}: call room.every(ms, fn) with 1 to ${MAX_INTERVAL_MS} milliseconds`);
     }
@@ -35,6 +42,7 @@ export class Ticker {
     this.#room = room;
     this.#interval = interval;
     this.#action = action;
+    this.#when = options?.when;
     this.isBatched = isBatched;
     this.meter = new TickMeter(interval, this.#start);
     this.#phase = isBatched && room.canSend ? new SharedPhase(interval, this.#start) : undefined;
@@ -64,7 +72,7 @@ export class Ticker {
     return new Promise((resolve) => room.enqueue(async () => {
       if (room.trace.on) await room.trace.begin("do");
       room.uplink.dropsStale = false;
-      if (this.isRunning) await room.failures.run("every", () => this.#action(this.#interval));
+      if (this.isRunning && this.#isWanted()) await room.failures.run("every", () => this.#action(this.#interval));
       resolve();
     }));
   }
@@ -73,14 +81,14 @@ export class Ticker {
     this.#room.tickers.delete(this);
     clearTimeout(this.#timer);
     this.#phase?.leave();
-    if (this.isBatched) void this.#room.idle(); // runs the waiting messages
+    if (this.isBatched) this.#room.wake(); // runs the waiting messages
   }
 
   #schedule() {
     if (!this.#room.tickers.has(this)) return;
     const age = performance.now() - this.#start;
     this.#next = Math.max(this.#next, Math.floor(age / this.#interval)) + 1; // a timer may fire a little early
-    this.#timer = setTimeout(() => this.#room.enqueue(() => this.#tick()), Math.ceil(this.#next * this.#interval - age)).unref();
+    this.#timer = setTimeout(() => this.#room.enqueueTick(() => this.#tick()), Math.ceil(this.#next * this.#interval - age)).unref();
   }
 
   async #tick() {
@@ -89,10 +97,28 @@ export class Ticker {
     if (!this.isRunning) return;
 
     const now = performance.now(), elapsed = now - this.#last;
+    const due = this.#start + this.#next * this.#interval;
     this.#last = now;
-    room.commits?.ticked(now - this.#start - this.#next * this.#interval);
+    this.isIdle = !this.#isWanted();
+    if (this.isIdle) {
+      this.meter = new TickMeter(this.#interval, now);
+      return this.#schedule();
+    }
+
+    room.commits?.ticked(now - due);
     await room.failures.run("every", () => this.#action(elapsed));
-    this.meter.ticked(now, performance.now());
+    const end = performance.now();
+    this.meter.ticked(now, end);
+    room.fairShare.noteTick(now - due > this.#interval / 2 || end - due > this.#interval);
     this.#schedule();
+  }
+
+  /** An exception has no handler to fail, so it counts as true. */
+  #isWanted() {
+    try {
+      return !this.#when || Boolean(this.#when());
+    } catch {
+      return true;
+    }
   }
 }

@@ -42,6 +42,7 @@ export class TrackedFunctions {
   /** @template T @param {string} name @param {() => T} action @param {IsRefusal} [isRefusal] @returns {T} */
   track(name, action, isRefusal) {
     if (typeof name !== "string" || !name || typeof action !== "function") throw new TypeError("room.track takes a name and a function");
+    if (!this.#room.isInTask) this.#room.chargeLastChange();
     this.#started++;
     const serial = this.#started;
     // An unawaited promise rejects after the call's success has ended the streak, so it resumes from this count.

@@ -16,10 +16,13 @@ import { Channel, SessionState } from "./session.js";
  * @typedef {{ session: SessionState, close?: CloseError, isUnhandled?: boolean }} FailedMessage
  */
 
-const POLICY = 1008;
+const POLICY = 1008, TRY_LATER = 1013;
 /** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining or sending a message. */
 const BACKLOG = 1024;
 const MAX_UNRELIABLE_BYTES = 64 << 10;
+/** The backend's limit for `FairShare.heldBytes`. Each message counts HELD_OVERHEAD bytes more than its size. */
+const MAX_HELD_BYTES = 64 << 20;
+const HELD_OVERHEAD = 512;
 const MAX_ENDED_SESSIONS = 4096;
 /** How long a node gets to reopen a session on the backend's new tunnel before the session counts as disconnected. */
 const RESUME_MS = 1000;
@@ -115,7 +118,7 @@ export class RoomSessions {
     channel.start();
     if (!session.joined) {
       channel.joinTask = () => this.#joinWatched(channel, resumed);
-      return this.#room.enqueue(channel.joinTask);
+      return this.#room.enqueue(channel.joinTask, payerOf(session));
     }
     channel.accept();
     this.queueReconnect(channel, hasNewClaims);
@@ -131,7 +134,7 @@ export class RoomSessions {
     this.#room.enqueue(async () => {
       if ((session.gap || hasNewClaims) && this.#isCurrent(channel)) await this.#setConnected(session, false); // `reconnect` always follows `disconnect`
       if (this.#isCurrent(channel)) await this.#setConnected(session, true);
-    });
+    }, payerOf(session));
   }
 
   /**
@@ -160,7 +163,6 @@ export class RoomSessions {
   /** @param {Channel} channel @param {boolean} resumed */
   async #join(channel, resumed) {
     const { session } = channel, previous = this.#ended.get(session.key), { naming } = this.#room, { fairShare } = this.#router;
-    if (fairShare.delayFor(payerOf(session))) await fairShare.wait(payerOf(session), this.#room);
     const refusal = naming.conflicts(session.roomName) ? await naming.resolveConflict(session.roomName) : undefined;
     if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", { sender: session.key });
     if (!this.#isCurrent(channel) || session.joined) return;
@@ -183,7 +185,7 @@ export class RoomSessions {
     this.present.set(session.api, session);
     session.connected = true;
 
-    fairShare.charge(payerOf(session), this.#room);
+    fairShare.charge(payerOf(session));
     try {
       await this.#room.failures.call("join", () => this.#room.handlers.join?.(this.#room.api, session.api), session.api, { sender: session.key });
     } catch (error) {
@@ -219,17 +221,62 @@ export class RoomSessions {
       if (channel.closeSent) return channel.uplink.consume(size);
       const accepted = channel.checkSequence(seq);
       if (!accepted) return channel.uplink.consume(size);
-      return this.#room.enqueue(() => this.#handleWatched(channel, message, seq).then(() => channel.uplink.consume(size)));
+      return this.#queueReliable(channel, message, seq);
     }
 
-    if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
-    this.#unreliableBytes += size;
+    if (this.#room.inbox.length >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
+    this.#queueUnreliable(channel, message);
+  }
+
+  /**
+   * Queues a reliable message. All of a room's clients share its credit, so in a room with ticks, a message that is held back returns its
+   * credit early. A user who is too far ahead even for that is disconnected, and resends the messages later.
+   * @param {Channel} channel @param {Buffer} message @param {number} seq
+   */
+  #queueReliable(channel, message, seq) {
+    const { fairShare } = this.#router, payer = payerOf(channel.session);
+    let heldBytes = 0;
+    const onHold = () => {
+      if (!this.#room.tickers.size || channel.session.closed) return;
+      if (fairShare.heldBytes >= MAX_HELD_BYTES) return this.#closeAllOf(payer);
+      heldBytes = message.length + HELD_OVERHEAD;
+      fairShare.heldBytes += heldBytes;
+      channel.uplink.consume(message.length);
+    };
+    const finish = () => {
+      if (heldBytes) fairShare.heldBytes -= heldBytes;
+      else channel.uplink.consume(message.length);
+    };
+    this.#room.enqueue(() => this.#handleWatched(channel, message, seq).then(finish), payer, onHold);
+  }
+
+  /** Returns who is charged for a session's CPU time. @param {Session} api */
+  payerOf(api) {
+    return api.user || (this.present.get(api)?.key ?? "");
+  }
+
+  /** @param {string} payer */
+  #closeAllOf(payer) {
+    const error = new CloseError(TRY_LATER, "too many messages are waiting; send less");
+    for (const session of this.byKey.values()) {
+      if (payerOf(session) === payer) this.closeSession(session, error);
+    }
+  }
+
+  /** @param {Channel} channel @param {Buffer} message */
+  #queueUnreliable(channel, message) {
+    let counted = message.length;
+    const uncount = () => {
+      this.#unreliableBytes -= counted;
+      counted = 0;
+    };
     const task = () => {
-      this.#unreliableBytes -= size;
+      uncount();
       return this.#handleMessage(channel, message);
     };
-    if (this.#unreliableBytes + FRAGMENT > MAX_UNRELIABLE_BYTES) this.#room.enqueue(task); // the next one might not fit
-    else this.#room.enqueueUnreliable(task);
+    this.#unreliableBytes += counted;
+    this.#room.enqueueUnreliable(task, payerOf(channel.session), uncount);
+    if (this.#unreliableBytes + FRAGMENT > MAX_UNRELIABLE_BYTES) this.#room.wake(); // the next one might not fit
   }
 
   /**
@@ -252,22 +299,23 @@ export class RoomSessions {
   async #handleMessage(channel, message, seq) {
     const { session } = channel, { trace, stored } = this.#room, { fairShare } = this.#router;
     if (seq && this.#room.commits?.exceedsLead(session, message.length)) await this.#room.commits.shortenLead(session, message.length);
-    if (fairShare.delayFor(payerOf(session))) await fairShare.wait(payerOf(session), this.#room);
 
     const skipped = trace.skips(session.key, seq);
     const announcing = trace.on && !skipped && trace.begin("message", { sender: session.key, index: seq }, session.resumed);
     if (announcing) await announcing; // each await makes promises, which slow a room with many messages
     if (!this.#isCurrent(channel) || !session.joined) return;
 
+    fairShare.charge(payerOf(session)); // the condition of `skipCommitWhen` may parse the message
+    const changes = stored?.changes;
     const shouldRun = stored ? stored.recordMessage(session, message, seq) : !seq || seq > session.lastHandled;
     const isNew = shouldRun && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
-    fairShare.charge(payerOf(session), this.#room);
+    const isExempt = isNew && stored?.changes === changes;
     const running = isNew ? this.#callMessage(session, message, seq) : undefined;
     const closeError = running && await running;
     if (running && this.#room.failures.excused) return; // the reloaded room gets the message again
 
-    if (seq) this.#acknowledge(session, seq, message.length); // even after an exception, because a resend would throw again
+    if (seq) this.#acknowledge(session, seq, message.length, isExempt); // even after an exception, because a resend would throw again
     if (closeError) this.#refuse(session, closeError);
   }
 
@@ -314,14 +362,14 @@ export class RoomSessions {
 
   /**
    * Counts a message as handled, and schedules its acknowledgement: at once without a store, and otherwise after a successful commit.
-   * @param {SessionState} session @param {number} seq @param {number} size
+   * @param {SessionState} session @param {number} seq @param {number} size @param {boolean} isExempt from commits
    */
-  #acknowledge(session, seq, size) {
+  #acknowledge(session, seq, size, isExempt) {
     const { commits } = this.#room, last = Math.max(session.lastHandled, seq);
     session.lastHandled = last;
 
     if (!commits) return session.scheduleAck();
-    commits.received(session.key, size);
+    commits.received(session.key, size, isExempt);
     if (seq === session.awaited) commits.expectAck(session.key);
     commits.after((saved) => {
       if (!saved) return;
@@ -352,7 +400,7 @@ export class RoomSessions {
     channel.silent = silent;
     this.#room.enqueue(() => {
       if (this.#isCurrent(channel) && channel === session.channel) return this.#setConnected(session, !silent);
-    });
+    }, payerOf(session));
   }
 
   /**
@@ -391,7 +439,9 @@ export class RoomSessions {
 
     // Queue the session's end. In a backlog, a session that has neither joined nor sent a message instead loses its queued join and ends at
     // once, which bounds the room's memory while a handler hangs.
-    if (!joinTask || session.hasMessages || this.present.has(session.api) || this.#room.backlog < BACKLOG) return this.#room.enqueue(finish);
+    const { inbox } = this.#room, payer = payerOf(session);
+    const hasBacklog = inbox.length + inbox.countHeld(payer) >= BACKLOG;
+    if (!joinTask || session.hasMessages || this.present.has(session.api) || !hasBacklog) return this.#room.enqueue(finish, payer);
     this.#room.dequeue(joinTask);
     finish();
   }
@@ -401,7 +451,7 @@ export class RoomSessions {
     const end = () => {
       if (session.resumeTimer === timer) return this.#endSession(session);
     };
-    const timer = setTimeout(() => this.#room.enqueue(end), this.#router.limits.rejoinWait).unref();
+    const timer = setTimeout(() => this.#room.enqueue(end, payerOf(session)), this.#router.limits.rejoinWait).unref();
     session.resumeTimer = timer;
   }
 
@@ -419,7 +469,7 @@ export class RoomSessions {
       channel.resendUnconfirmed();
       channel.close(error.code, error.message);
     }
-    this.#room.enqueue(() => this.#endSession(session));
+    this.#room.enqueue(() => this.#endSession(session), payerOf(session));
   }
 
   /** @param {SessionState} session @param {CloseError} error */
@@ -471,6 +521,7 @@ export class RoomSessions {
     if (room.trace.on) await (handler === "reconnect" ? room.trace.begin("join", { sender: session.key }) : room.trace.begin("leave"));
     if (await room.awaitLease() !== "active") return;
     const call = /** @type {(...args: unknown[]) => unknown} */ (handlers[handler]);
+    room.fairShare.charge(payerOf(session));
     await room.failures.run(handler, () => call.call(handlers, room.api, session.api, ...details), session.api);
   }
 
@@ -548,7 +599,7 @@ export class RoomSessions {
     for (const session of this.#suspended) {
       this.#room.enqueue(() => {
         if (!uplink.ended && !session.channel) return task(session);
-      });
+      }, payerOf(session));
     }
   }
 }

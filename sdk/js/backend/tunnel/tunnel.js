@@ -7,6 +7,7 @@ import { CloseError } from "../checks.js";
 import { GraceFitter } from "./grace.js";
 import { leaseWithin, now } from "./lease.js";
 import { StaleFilter } from "./stale.js";
+import { Turns } from "./turns.js";
 /** @import { Duplex } from "node:stream" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "../codec.js" */
@@ -17,6 +18,8 @@ import { StaleFilter } from "./stale.js";
 /** The number of unsent bytes at which rooms start to queue their frames. */
 export const HIGH_WATER = 128 << 10;
 
+/** Bounds the memory of the unreliable messages that handlers send in one turn of the event loop. */
+const MAX_BATCH_BYTES = 64 << 20;
 const MAX_FRAME = FRAGMENT + 2048;
 const MAX_SILENT_HEARTBEATS = 3;
 // With a lease, the backend renews at least this often, and leaves a silent node sooner.
@@ -121,6 +124,9 @@ export class Tunnel {
   #batch = [];
   #batchBytes = 0;
   #flushScheduled = false;
+  /** Counts the flushes. */
+  #batchNumber = 0;
+  #turns = new Turns();
   #error = new Error("the node closed the connection");
 
   /**
@@ -224,11 +230,20 @@ export class Tunnel {
     return this.#batchBytes + this.#socket.writableLength;
   }
 
-  /** Returns whether an unreliable message would wait too long to be of use. */
-  wouldBeStale() {
-    const drops = this.stale.drops();
-    if (drops) this.scheduleFlush(); // the filter may need a heartbeat
-    return drops;
+  /**
+   * Reports whether a room may send an unreliable message. The answer holds until the next flush, so that all of a room's players get or
+   * lose the same tick. The unflushed batch is not a backlog, because the network has had no chance to take it.
+   * @param {Uplink} uplink
+   */
+  admitsUnreliable(uplink) {
+    const { verdict } = uplink;
+    if (verdict.batch !== this.#batchNumber) {
+      const isCongested = this.#socket.writableLength >= 2 * HIGH_WATER || uplink.dropsStale && this.stale.drops();
+      verdict.batch = this.#batchNumber;
+      verdict.admits = this.#turns.take(uplink, isCongested);
+      this.scheduleFlush(); // ends the verdict, and sends a heartbeat if the filter needs one
+    }
+    return verdict.admits && this.#batchBytes < MAX_BATCH_BYTES;
   }
 
   /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
@@ -293,6 +308,7 @@ export class Tunnel {
     }
     this.#batch = [];
     this.#batchBytes = 0;
+    this.#batchNumber++;
     this.#flushScheduled = false;
   }
 

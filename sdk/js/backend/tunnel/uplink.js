@@ -38,8 +38,11 @@ export class Uplink {
   overdraft = 0;
   /** It is false once a test steps the room's ticks, because the result must not depend on the machine's load. */
   dropsStale = true;
+  /** Whether the tunnel takes the room's unreliable messages in the batch with that number. */
+  verdict = { batch: -1, admits: true };
 
   #room;
+  #dropped;
   #credit;
   #uncredited = 0;
   /** @type {Queue<Outgoing>} */
@@ -55,8 +58,9 @@ export class Uplink {
   /** @type {{ size: number, received: number, parts: Buffer[] } | undefined} */
   #partial;
 
-  /** @param {Tunnel} tunnel @param {bigint} room */
-  constructor(tunnel, room) {
+  /** @param {Tunnel} tunnel @param {bigint} room @param {{ count: number, at: number }} [dropped] counts the dropped messages */
+  constructor(tunnel, room, dropped = { count: 0, at: 0 }) {
+    this.#dropped = dropped;
     this.tunnel = tunnel;
     this.#room = room;
     this.#credit = tunnel.window;
@@ -99,9 +103,11 @@ export class Uplink {
   sendMessage(frame) {
     const { flags, payload } = frame, size = payload.length;
     if (flags & UNRELIABLE) {
-      if (this.tunnel.unsentBytes >= 2 * HIGH_WATER) return false;
-      const stale = this.dropsStale && this.tunnel.wouldBeStale();
-      if (stale) return false;
+      if (!this.tunnel.admitsUnreliable(this)) {
+        this.#dropped.count++;
+        this.#dropped.at = performance.now();
+        return false;
+      }
       this.tunnel.send(frame);
     } else if (size <= FRAGMENT) {
       this.send(frame, size + OVERHEAD);

@@ -64,9 +64,13 @@ export declare class Room<RoomData = any, SessionData = any> {
     /**
      * Starts a commit as soon as possible, despite `saveEvery`, and waits until the store has the room's changes so far. That includes all
      * changes of the running handler, so the result rejects if one of the room's handlers awaits it. It needs the option `store`.
+     * @param {{ lazy?: boolean }} [options] `lazy` lets the commit wait for up to a second. Use it if a message that `skipCommitWhen` has
+     *   exempted turns out to change the room
      * @returns {Promise<boolean>} false if the room has left this backend without that commit, or is new and has accepted no caller
      */
-    committed(): Promise<boolean>;
+    committed(options?: {
+        lazy?: boolean;
+    }): Promise<boolean>;
     /**
      * Keeps a new room out of the store until `condition` returns true at a commit, or the room posts or sets an alarm. Call it in `load`.
      * Until then, commits succeed without writing, so a reload forgets the room's state and which messages, posts and keys it has handled.
@@ -128,15 +132,17 @@ export declare class Room<RoomData = any, SessionData = any> {
     do(action: () => unknown): Promise<boolean>;
     /**
      * Runs a function between two handlers at a fixed rate, until the room leaves this backend. Call it in `load` for a game loop. The rate
-     * does not drift. Ticks that are missed, because the room is busy or paused, are skipped.
+     * does not drift, and a due tick runs before queued messages. Ticks that are missed, because a handler is slow or the room is paused, are skipped.
      * @param {number} ms the interval, such as `1000 / 60`
      * @param {(elapsed: number) => unknown} action gets the milliseconds since its last call, or since the call of `every`
-     * @param {{ batch?: boolean }} [options] `batch` saves CPU time if `message` only queues inputs for the tick. Unreliable messages then wait
-     *   for the room's next tick or handler, and the first tick may come early, so that several rooms tick together
+     * @param {{ batch?: boolean, when?: () => boolean }} [options] `batch` saves CPU time if `message` only queues inputs for the tick. Unreliable
+     *   messages then wait for the room's next tick or handler, and the first tick may come early, so that several rooms tick together. While
+     *   `when` returns false, ticks are skipped, and the room reports no tick rate
      * @returns {() => void} a function that stops the ticks
      */
     every(ms: number, action: (elapsed: number) => unknown, options?: {
         batch?: boolean;
+        when?: () => boolean;
     }): () => void;
     /**
      * Runs a function immediately, and returns its result or rethrows its exception. If the function keeps failing or hangs, operators see
@@ -150,11 +156,12 @@ export declare class Room<RoomData = any, SessionData = any> {
     track<T>(name: string, action: () => T, isRefusal?: (result: Awaited<T>) => boolean): T;
     /**
      * Runs a synchronous function for a session, such as a player's queued input in a tick, and returns its result. If it blocks the backend
-     * beyond `functionTimeout`, the cluster locks the session's user out of the room, instead of quarantining the room.
+     * beyond `functionTimeout`, the cluster locks the session's user out of the room, instead of quarantining the room. Its time
+     * counts toward the user's CPU share. While the user is far beyond that, the function is skipped.
      * @template T @param {Session} session @param {() => T} action
-     * @returns {T}
+     * @returns {T | undefined} undefined if it was skipped
      */
-    runFor<T>(session: Session, action: () => T): T;
+    runFor<T>(session: Session, action: () => T): T | undefined;
     /**
      * Starts work that runs outside the room's handlers, and returns its result. If the work blocks the backend beyond `functionTimeout`, it
      * is reported under `name`, and a retry with the same ID throws an error named "BlockingError" instead of running. Other code that

@@ -36,6 +36,8 @@ export declare class Router {
     lease: Lease;
     stalls: Stalls;
     fairShare: FairShare;
+    /** A greedy user is delayed again and again. */
+    shareWarnings: LimitedWarning;
     /** A store that fails does so for all rooms. */
     rejectedCommits: LimitedWarning;
     /** Many rooms may post to a target that fails. */

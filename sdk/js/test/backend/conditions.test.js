@@ -63,6 +63,28 @@ test("skipCommitWhen: an exempt message does not acknowledge an earlier one that
   assert.deepEqual([world.take(), acknowledged()], [["commit 1"], 2]);
 });
 
+test("a lazy wait commits an exempt message within a second, and holds back its acknowledgement", async (t) => {
+  const world = new World(t), answers = [];
+  world.monotonic = () => Date.now();
+  const backend = world.backend({
+    load(room) {
+      room.data = 0;
+      room.skipCommitWhen(() => true);
+    },
+    message(room) {
+      room.data++;
+      void room.committed({ lazy: true }).then((isStored) => answers.push(isStored));
+    },
+  });
+  await backend.join();
+  world.take();
+  for (const seq of [1, 2]) await backend.receive({ type: DATA, seq, payload: Buffer.of(1) });
+  await world.pass(900);
+  assert.deepEqual([world.take(), answers, backend.tunnel.unacknowledged.size], [[], [], 0]);
+  await world.pass(200);
+  assert.deepEqual([world.take(), answers, backend.tunnel.unacknowledged.size], [["commit 2"], [true, true], 1]);
+});
+
 test("skipCommitWhen: the next backend repeats only the exempt messages after the last commit", async (t) => {
   const messages = ["move", "buy", "move"], first = await skipping(t, isMove);
   for (const [i, text] of messages.entries()) {

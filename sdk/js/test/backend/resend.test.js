@@ -27,7 +27,7 @@ class Fixture {
     this.room?.suspend();
     this.#frames = [];
     this.tunnel = {
-      wouldBeStale: () => false,
+      admitsUnreliable: () => true,
       resumes: this.resumes, window: 1 << 20, unsentBytes: 0, channels: new Map(), waiting: new Set(), unacknowledged: new Set(),
       send, write: (bytes) => send(decode(bytes.subarray(4))), scheduleFlush() {},
     };

@@ -12,5 +12,9 @@ export declare class Queue<T> {
     /** Returns the items, oldest first. */
     toArray(): T[];
     /** @param {T} item */
-    remove(item: T): undefined;
+    remove(item: T): void;
+    /** Removes the newest item that matches, if any. @param {(item: T) => boolean} matches */
+    removeLast(matches: (item: T) => boolean): undefined;
+    /** Moves the items that match ahead of the others. Both groups keep their order. @param {(item: T) => boolean} matches */
+    moveToFront(matches: (item: T) => boolean): void;
 }

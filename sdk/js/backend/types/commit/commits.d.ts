@@ -17,11 +17,14 @@ export declare class Committer {
     after(finish: (saved: boolean) => void): void;
     /** Makes the next commit urgent and schedules it, so that it is queued as soon as none is in flight. */
     hurry(): void;
+    /** Counts a change, and commits it within SAVE_INTERVAL_MS despite `saveEvery`. */
+    requireSoon(): void;
+    get isHurried(): boolean;
     /**
      * Adds a reliable message, whose acknowledgement waits for a commit, to its client's unsaved bytes, and schedules that commit.
-     * @param {string} client @param {number} size
+     * @param {string} client @param {number} size @param {boolean} isExempt whether the message itself needs no commit
      */
-    received(client: string, size: number): void;
+    received(client: string, size: number, isExempt: boolean): void;
     /**
      * Schedules the next commit without regard to `saveEvery` if a client that waits for its acknowledgement has unsaved messages.
      * @param {string} client

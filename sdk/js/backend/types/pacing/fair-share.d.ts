@@ -1,27 +1,29 @@
-import type { RoomState } from "../room/room.js";
-import type { Stalls } from "../room/stalls.js";
-export type Usage = {
-    payer: string;
-    costs: Map<string, number>;
-};
 /**
- * Limits each user to half of the thread while other rooms are active. Time that a user's handlers block the thread is a
- * debt, which is paid off in spare time, when no user's handler runs. Several greedy users thus cannot fill each other's pauses.
+ * Limits each user to half of the thread while others need it, and to a twelfth while ticks are late. Time that a user's handlers block the
+ * thread is a debt, which is paid off in spare time, when no user's handler runs. Several greedy users thus cannot fill each other's pauses.
  */
 export declare class FairShare {
     #private;
-    /** @param {Stalls} stalls */
-    constructor(stalls: Stalls);
-    /** Notes that a room is active, unless a greedy user is what keeps it busy. @param {RoomState} room is about to run a task */
-    noteTask(room: RoomState): void;
+    /** The size of the messages that all rooms hold back without using their flow control credit. */
+    heldBytes: number;
+    /** Notes that a task is about to run, which counts as contention unless a greedy user has caused it. @param {string} user */
+    noteTask(user: string): void;
+    /** Notes that a tick has run. @param {boolean} isLate */
+    noteTick(isLate: boolean): void;
     /**
      * Charges a user from now until the next task, or until the thread returns to the event loop. That includes the microtasks of a handler,
      * in which an async schema does its work.
-     * @param {string} user @param {RoomState} room
+     * @param {string} user
      */
-    charge(user: string, room: RoomState): void;
+    charge(user: string): void;
+    /** Charges a user until the call of `end`, which takes the result. @param {string} user */
+    begin(user: string): string | undefined;
+    /** @param {string | undefined} outer the user whom `begin` has interrupted */
+    end(outer: string | undefined): void;
+    /** Reports whether a user has used up the burst. @param {string} user */
+    isGreedy(user: string): boolean;
+    /** Delayed messages keep a debt near the burst, so only a user's costly inputs can double it. @param {string} user */
+    isFarBeyond(user: string): boolean;
     /** Returns the milliseconds for which a user's next handler must wait. @param {string} user */
     delayFor(user: string): number;
-    /** Blocks a room until a user's next handler may run, and the backend has a lease. @param {string} user @param {RoomState} room */
-    wait(user: string, room: RoomState): Promise<void>;
 }

@@ -34,8 +34,8 @@ export declare class SurvivedErrors {
     measure(now: number): number[];
 }
 /**
- * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker and of its
- * survived exceptions. The body is empty if the backend does not have the room.
+ * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker, its
+ * survived exceptions and its dropped messages. The body is empty if the backend does not have the room.
  * @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room]
  */
 export declare function reportActivity(tunnel: Tunnel, question: Required<Frame>, room?: RoomState): void;

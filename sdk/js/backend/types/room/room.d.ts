@@ -6,6 +6,7 @@ import { Confirmations } from "../commit/confirmations.js";
 import { Deletion } from "./deletion.js";
 import { Expiry } from "./expiry.js";
 import { Failures } from "./failures.js";
+import { Inbox } from "./inbox.js";
 import { Inquiries } from "../posts/inquiries.js";
 import { RoomKind } from "./kinds.js";
 import { PostSender } from "../posts/sender.js";
@@ -34,6 +35,8 @@ export declare class RoomState {
     id: bigint;
     epoch: bigint;
     uplink: Uplink;
+    /** @type {Inbox} */
+    inbox: Inbox;
     /** @type {Room} */
     api: Room;
     /** @type {RoomKind} */
@@ -90,27 +93,44 @@ export declare class RoomState {
     copiedOn: Tunnel | undefined;
     /** Whether such a copy has tried a fetch that it may not make. */
     isHindered: boolean;
+    /** Whether a task has started and not finished. */
+    isInTask: boolean;
+    /** How many unreliable messages the room has dropped under congestion, and when it last did. */
+    dropped: {
+        count: number;
+        at: number;
+    };
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
+    get fairShare(): import("../pacing/fair-share.js").FairShare;
     get handlers(): import("../backend.js").Handlers;
     /** How the log calls the room: its quoted name, if it has one, and its ID. */
     get label(): string;
     get empty(): boolean;
     get canSend(): boolean;
     get runsHandlers(): boolean;
-    /** The number of waiting tasks. */
-    get backlog(): number;
     /** The size of each session's send buffer. An older node would never acknowledge its messages. */
     get keepLimit(): number;
     get paused(): boolean;
-    /** @param {Task} task */
-    enqueue(task: Task): void;
-    /** Queues the task of an unreliable message, which may wait until another task wakes the room. @param {Task} task */
-    enqueueUnreliable(task: Task): void;
+    /** Queues a task. `Entry` describes the parameters. @param {Task} task @param {string} [payer] @param {() => void} [onHold] */
+    enqueue(task: Task, payer?: string, onHold?: () => void): void;
+    /** Queues a task that overtakes the waiting ones. @param {Task} task */
+    enqueueTick(task: Task): void;
+    /** Queues a task that runs after all earlier ones, even those of a greedy user. @param {Task} task */
+    enqueueBarrier(task: Task): void;
+    /**
+     * Queues the task of an unreliable message, which may wait until another task wakes the room, and is dropped if it stays held back.
+     * @param {Task} task @param {string} payer @param {() => void} onHold
+     */
+    enqueueUnreliable(task: Task, payer: string, onHold: () => void): void;
+    /** Runs the waiting tasks. */
+    wake(): void;
     /** Removes a task unless it has started. @param {Task} task */
     dequeue(task: Task): void;
     /** Resolves when the tasks queued so far have finished. @returns {Promise<void>} */
     idle(): Promise<void>;
+    /** Charges the user whose change awaits a commit, if any, for the work that follows: a cheap call can cause a costly save or view. */
+    chargeLastChange(): void;
     /**
      * Waits until the backend has a lease or the room is leaving, and returns the room's phase. Any wait may outlast the lease or the
      * room, so a call must separate each wait from the next handler.

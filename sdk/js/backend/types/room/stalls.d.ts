@@ -58,10 +58,6 @@ export declare const CAUSES: {
         reason: "congested";
         text: string;
     };
-    fairShare: {
-        reason: "congested";
-        text: string;
-    };
 };
 export type Stall = {
     since: number;

@@ -11,8 +11,16 @@ export declare class Ticker {
     #private;
     isBatched: boolean;
     meter: TickMeter;
-    /** @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action */
-    constructor(room: RoomState, interval: number, action: (elapsed: number) => unknown, isBatched?: boolean);
+    /** Whether the option `when` has skipped the last tick. */
+    isIdle: boolean;
+    /**
+     * @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action
+     * @param {{ batch?: boolean, when?: () => boolean }} [options]
+     */
+    constructor(room: RoomState, interval: number, action: (elapsed: number) => unknown, options?: {
+        batch?: boolean;
+        when?: () => boolean;
+    });
     get interval(): number;
     get isRunning(): boolean;
     /**

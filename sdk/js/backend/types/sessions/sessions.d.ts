@@ -39,6 +39,8 @@ export declare class RoomSessions {
      * @param {Channel} channel @param {Required<Frame>} frame
      */
     receive(channel: Channel, frame: Required<Frame>): void;
+    /** Returns who is charged for a session's CPU time. @param {Session} api */
+    payerOf(api: Session): string;
     /** Closes a session whose handler has thrown, in a room that goes on without a decision of the handler `error`. @param {Session} api */
     closeAfterException(api: Session): void;
     /**

@@ -146,8 +146,12 @@ export declare class Tunnel {
     /** Ends the tunnel at once, because the node may never close its end. */
     abandon(): void;
     get unsentBytes(): number;
-    /** Returns whether an unreliable message would wait too long to be of use. */
-    wouldBeStale(): boolean;
+    /**
+     * Reports whether a room may send an unreliable message. The answer holds until the next flush, so that all of a room's players get or
+     * lose the same tick. The unflushed batch is not a backlog, because the network has had no chance to take it.
+     * @param {Uplink} uplink
+     */
+    admitsUnreliable(uplink: Uplink): boolean;
     /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
     send(frame: Frame): void;
     /**

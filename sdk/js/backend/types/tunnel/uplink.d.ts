@@ -22,8 +22,16 @@ export declare class Uplink {
     overdraft: number;
     /** It is false once a test steps the room's ticks, because the result must not depend on the machine's load. */
     dropsStale: boolean;
-    /** @param {Tunnel} tunnel @param {bigint} room */
-    constructor(tunnel: Tunnel, room: bigint);
+    /** Whether the tunnel takes the room's unreliable messages in the batch with that number. */
+    verdict: {
+        batch: number;
+        admits: boolean;
+    };
+    /** @param {Tunnel} tunnel @param {bigint} room @param {{ count: number, at: number }} [dropped] counts the dropped messages */
+    constructor(tunnel: Tunnel, room: bigint, dropped?: {
+        count: number;
+        at: number;
+    });
     get congested(): boolean;
     /** Resolves when the queue is empty. @returns {Promise<void>} */
     drained(): Promise<void>;
