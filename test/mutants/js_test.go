@@ -40,7 +40,7 @@ var jsMutants = []mutant{
 	{"JS: a paused deletion spares the next name", "sdk/js/backend/store/store.js", "this.#seal.name === recordName(1)", "true", "backend/delete", "spares its successor"},
 	{"JS: a backend probes before it registers", "sdk/js/backend/tunnel/tunnel.js", "frame.code === TRY_LATER", "false", "backend/leave", "no registration"},
 	{"JS: a typed room stores its replies", "sdk/js/rooms/server/calls/client-calls.js", "replies.add(user, page, reply);", "", "slow/typed-crash", "every result"},
-	{"JS: a typed room's pages wait for the commit", "sdk/js/rooms/server/views/publisher.js", "this.#room.committed()", "Promise.resolve(true)", "slow/typed-crash", "every result"},
+	{"JS: a typed room's pages wait for the commit", "sdk/js/rooms/server/views/publisher.js", "this.#room.committed({ lazy: change.isLazy })", "Promise.resolve(true)", "slow/typed-crash", "every result"},
 	{"JS: a typed room stores the keys of server calls", "sdk/js/rooms/server/calls/receipts.js", "keys: this.#savedKeys", "keys: []", "slow/typed-crash", "every result"},
 	{"JS: a typed room stores server calls without a key", "sdk/js/rooms/server/calls/receipts.js", "clients: [...this.#clients.values()]", "clients: []", "slow/typed-crash", "every result"},
 	{"JS: a saved key's receipt never changes", "sdk/js/rooms/server/calls/receipts.js", "oldest.length === 2", "true", "rooms/incremental", "receipts are stored"},

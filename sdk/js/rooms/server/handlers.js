@@ -17,6 +17,7 @@ import { Reporter } from "./host/reporter.js";
 import { whileLoading } from "./host/run.js";
 import { checkFunctionTimeout } from "./host/timeout.js";
 import { isServerCall, receiveServerCall } from "./calls/server-calls.js";
+import { limitTabs } from "./realtime/tab-limit.js";
 import { isSpectating } from "./spectating/audience.js";
 /** @import { Caller, Handlers, Options, Room } from "@trunkline/backend" */
 /** @import { RoomClass } from "../shared/types.js" */
@@ -108,7 +109,10 @@ function handlersOfKind(kind, settings) {
     release: ({ data }) => void data.host.unload(),
     dryRun: ({ data }) => new DryRun(data.host).run(settings.dryRun.includes("join")),
     save: ({ data }) => save(data.host),
-    join: ({ data }, session) => (data.host.seating ?? data.host.presence).join(session),
+    async join({ data }, session) {
+      await (data.host.seating ?? data.host.presence).join(session);
+      if (kind.realtime) limitTabs(data.host, session);
+    },
     leave: ({ data }, session) => data.host.presence.leave(session).finally(() => data.host.seating?.noteConnection()),
     ...kind.isMatched && { disconnect: ({ data }) => data.host.seating?.noteConnection() },
     reconnect({ data }, session) {
@@ -169,14 +173,13 @@ function load(kind, room, settings) {
       "nested fields; unless the game has deleted that field, raise the class's version and add it in migrate");
   }
   if (host.isCopy) room.signal.addEventListener("abort", () => void host.unload()); // a dry run that times out skips `release`
-  room.skipCommitWhen((_, data) => data[0] === PACKET || needsNoCommit(host, data));
+  room.skipCommitWhen((session, data) => data[0] === PACKET || needsNoCommit(host, session, data));
   host.tasks.resume();
   if (!kind.tickEvery) return;
 
   /** @param {number} elapsed */
-  const tick = (elapsed) => record.online.length && (
-    simulation?.step() ?? host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true })
-  );
-  if (!host.isCopy) room.every(kind.tickEvery, tick, { batch: Boolean(simulation) });
-  else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => tick(elapsed)));
+  const tick = (elapsed) => simulation?.step() ?? host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true });
+  const hasUsers = () => record.online.length > 0;
+  if (!host.isCopy) room.every(kind.tickEvery, tick, { batch: Boolean(simulation), when: hasUsers });
+  else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => hasUsers() && tick(elapsed)));
 }

@@ -1,7 +1,7 @@
 // Decodes the messages that pages send to a typed room, validates and runs their calls, and stores and publishes the replies.
 
 import { CloseError } from "@trunkline/backend";
-import { MAX_CALL, REFUSED } from "../../shared/protocol.js";
+import { MAX_CALL, REFUSED, WINDOW } from "../../shared/protocol.js";
 import { declareVersion } from "../client-version.js";
 import { mayNameBuiltin } from "../state/prototype-pollution.js";
 import { isFirstIncarnation, resumeFirstIncarnation } from "./first-incarnation.js";
@@ -24,10 +24,23 @@ const unsavedReplies = new WeakMap();
 /** The number of each session's last call or sync. An unreliable confirmation of an earlier one is outdated. @type {WeakMap<Session, number>} */
 const lastNumbers = new WeakMap();
 
-/** Reports whether a message is an unsaved call, or a confirmation, whose effect can wait for any later commit. @param {Host} host @param {Buffer} data */
-export function needsNoCommit(host, data) {
-  const { n, call } = read(data).message;
-  return n === undefined || isUnsaved(host, call);
+/**
+ * Reports whether a message's effect can wait for any later commit, as that of a confirmation, an unsaved call or a repeated refusal can.
+ * @param {Host} host @param {Session} session @param {Buffer} data
+ */
+export function needsNoCommit(host, session, data) {
+  const { message } = read(data);
+  return message.n === undefined || isUnsaved(host, message.call) || isLazyRefusal(host, session, message);
+}
+
+/**
+ * Reports whether a rate limit will refuse a call for the second time in a row. The reply still waits for a commit, because a crash could
+ * otherwise run a call that was refused. It hurries that commit only if waiting replies would fill the client's window.
+ * @param {Host} host @param {Session} session @param {Pick<Up, "n" | "settled" | "call">} message
+ */
+function isLazyRefusal({ instance, rateLimits }, { user }, { n = 0, settled, call }) {
+  const limit = instance.calls.get(call)?.rateLimit;
+  return limit !== undefined && n - settled < WINDOW && rateLimits.refusesAgain(limit, user);
 }
 
 /** No call has the name "", with which the test kit waits for a page's view. @param {Host} host @param {string | undefined} name */
@@ -75,6 +88,7 @@ async function handleMessage(host, session, { page, n, settled, acked, call, inp
 
   if (frames && host.instance.inputs.has(call)) return replyUnsaved(host, session, page, { n }, undefined); // it came before the first view
 
+  const mayBeLazy = isLazyRefusal(host, session, { n, settled, call });
   /** @type {Outcome} */
   let outcome = { failed: true };
   /** @type {Run | undefined} */
@@ -90,7 +104,7 @@ async function handleMessage(host, session, { page, n, settled, acked, call, inp
       replyUnsaved(host, session, page, reply, run);
     } else {
       replies.add(user, page, reply);
-      host.publish({ session, replies: [reply] });
+      host.publish({ session, replies: [reply], isLazy: mayBeLazy && outcome.refused === "rate-limited" });
     }
   }
 }

@@ -12,6 +12,8 @@ const MAX_SAVED_TIMES = 10_000;
 export class RateLimits {
   /** The users of each limit are ordered by their last call. @type {Map<RateLimit, { name: string, users: Map<string, Usage> }>} */
   #limits = new Map();
+  /** The usages that a refusal has followed. @type {WeakSet<Usage>} */
+  #refused = new WeakSet();
   /** Turns the monotonic clock into Unix time. */
   #origin = Date.now() - performance.now();
 
@@ -34,11 +36,20 @@ export class RateLimits {
   /** Counts a call and returns 0, or returns the milliseconds until the limit allows one. @param {RateLimit} limit @param {string} user */
   take(limit, user) {
     const now = this.#now(), start = now - limit.per, users = this.#usersSince(limit, start);
-    const times = users.get(user)?.[1].filter((time) => time > start) ?? [];
-    if (times.length >= limit.calls) return times[0] - start;
+    const usage = users.get(user), times = usage?.[1].filter((time) => time > start) ?? [];
+    if (usage && times.length >= limit.calls) {
+      this.#refused.add(usage);
+      return times[0] - start;
+    }
     users.delete(user);
     users.set(user, [user, [...times, now]]);
     return 0;
+  }
+
+  /** Reports whether `take` has refused a user's last call, and would refuse another. @param {RateLimit} limit @param {string} user */
+  refusesAgain(limit, user) {
+    const usage = this.#limits.get(limit)?.users.get(user);
+    return usage !== undefined && this.#refused.has(usage) && usage[1][0] > this.#now() - limit.per;
   }
 
   /** Returns undefined if there is nothing to save. The result never changes. @returns {SavedRateLimits | undefined} */

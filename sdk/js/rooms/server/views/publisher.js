@@ -24,6 +24,7 @@ import { Views } from "./views.js";
  * @property {FrameStream} [stream] replaces the patches after that sync
  * @property {Session} [replaced] the page's previous session, which gets no further events
  * @property {boolean} [isCheckpointed] the change hurries no commit, and is sent by the next `showTick`
+ * @property {boolean} [isLazy] the change's commit may wait for up to a second
  */
 /** Events and replies that reveal nothing uncommitted. @typedef {Pick<Change, "events" | "session" | "replies">} Notice */
 /**
@@ -108,7 +109,7 @@ export class Publisher {
     const { session } = change, followers = /** @type {Notice[]} */ ([]);
     if (session) this.#followers.set(session, followers);
     if (this.#optimistic) this.#sendEarly(this.#optimistic.add(change));
-    void this.#room.committed().then((isStored) => {
+    void this.#room.committed({ lazy: change.isLazy }).then((isStored) => {
       if (!isStored) return this.#optimistic?.discard(change); // the room has left, and its pages will ask the next backend
       if (!this.#due.length) queueMicrotask(() => this.flush()); // after the other changes of the same commit
       this.#makeDue(this.#optimistic ? this.#optimistic.commit(change) : [change]);
@@ -124,6 +125,11 @@ export class Publisher {
     if (!subscriber?.snapshot) return;
     subscriber.snapshot = undefined;
     this.#sendEarly([{}]);
+  }
+
+  /** Stops computing the views of a session that has been closed. @param {Session} session */
+  drop(session) {
+    this.#subscribers.delete(session);
   }
 
   /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { SharedParts, entryOf } from "./shared-parts.js";
 
 /** @typedef {Pick<import("@trunkline/backend").Session, "user" | "name" | "info">} User */
@@ -5,17 +6,26 @@ import { SharedParts, entryOf } from "./shared-parts.js";
  * Computes a user's view, given the previous one. `isPersonal` is false if the view function has not read the user's identity.
  * @typedef {(user: User, before: unknown) => { view: unknown, isPersonal: boolean }} Viewer
  */
+/** @typedef {{ user: User, view: unknown, next: OwnView | undefined }} OwnView */
 
 /** From this many patches on, a client gets the whole view instead, if that is smaller. */
 const MANY_PATCHES = 100;
 
-/** Computes each client's view of one snapshot, and the update to it. A view that all users share is computed, compared and serialized once. */
+/** Reports whether a view cannot tell two sessions of one user apart. @param {User} a @param {User} b */
+const isSameCaller = (a, b) => a.name === b.name && a.info.region === b.info.region && isDeepStrictEqual(a.info.data, b.info.data);
+
+/**
+ * Computes each client's view of one snapshot, and the update to it. A view that all users share is computed, compared and serialized once,
+ * and so is one that a user's tabs share.
+ */
 export class Views {
   #compute;
   #parts = new SharedParts();
   /** @type {unknown} */
   #common;
-  /** The updates that lead to the common view, keyed by the view that a client has. @type {Map<unknown, string>} */
+  /** The views that have been computed for each user, newest first. @type {Map<string, OwnView>} */
+  #personal = new Map();
+  /** The updates that lead to each view, keyed by the view that a client has. @type {Map<unknown, Map<unknown, string>>} */
   #updates = new Map();
 
   /** @param {Viewer} compute */
@@ -28,15 +38,19 @@ export class Views {
    * @param {User} user @param {unknown} before undefined for none
    */
   next(user, before) {
-    const view = this.viewOf(user, before), update = () => this.#updateOf(before, view);
-    return { view, update: view === this.#common ? entryOf(this.#updates, before, update) : update() };
+    const view = this.viewOf(user, before), updates = entryOf(this.#updates, view, () => new Map());
+    return { view, update: entryOf(updates, before, () => this.#updateOf(before, view)) };
   }
 
   /** @param {User} user @param {unknown} before */
   viewOf(user, before) {
     if (this.#common !== undefined) return this.#common;
+    const next = this.#personal.get(user.user);
+    for (let own = next; own; own = own.next) if (isSameCaller(own.user, user)) return own.view;
+
     const { view, isPersonal } = this.#compute(user, before);
-    if (!isPersonal) this.#common = view;
+    if (isPersonal) this.#personal.set(user.user, { user, view, next });
+    else this.#common = view;
     return view;
   }
 

@@ -10,6 +10,8 @@ export declare class RateLimits {
     get isEmpty(): boolean;
     /** Counts a call and returns 0, or returns the milliseconds until the limit allows one. @param {RateLimit} limit @param {string} user */
     take(limit: RateLimit, user: string): number;
+    /** Reports whether `take` has refused a user's last call, and would refuse another. @param {RateLimit} limit @param {string} user */
+    refusesAgain(limit: RateLimit, user: string): boolean;
     /** Returns undefined if there is nothing to save. The result never changes. @returns {SavedRateLimits | undefined} */
     save(): SavedRateLimits | undefined;
     /** Moves the clock forward, for the test kit. @param {number} ms */

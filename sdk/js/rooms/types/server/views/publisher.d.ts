@@ -36,6 +36,10 @@ export type Change = {
      * the change hurries no commit, and is sent by the next `showTick`
      */
     isCheckpointed?: boolean;
+    /**
+     * the change's commit may wait for up to a second
+     */
+    isLazy?: boolean;
 };
 export type Notice = Pick<Change, "events" | "session" | "replies">;
 export type Subscriber = {
@@ -101,6 +105,8 @@ export declare class Publisher {
     add(change: Change): void;
     /** Computes a session's view again, because it may have resumed with another token. @param {Session} session */
     refresh(session: Session): void;
+    /** Stops computing the views of a session that has been closed. @param {Session} session */
+    drop(session: Session): void;
     /** Sends a notice without waiting for a commit, except that it does not overtake its session's earlier calls. @param {Notice} notice */
     notify(notice: Notice): void;
     /** Sends each page its replies, its events and its view's update for all changes that are due. */

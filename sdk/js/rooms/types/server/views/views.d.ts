@@ -3,7 +3,15 @@ export type Viewer = (user: User, before: unknown) => {
     view: unknown;
     isPersonal: boolean;
 };
-/** Computes each client's view of one snapshot, and the update to it. A view that all users share is computed, compared and serialized once. */
+export type OwnView = {
+    user: User;
+    view: unknown;
+    next: OwnView | undefined;
+};
+/**
+ * Computes each client's view of one snapshot, and the update to it. A view that all users share is computed, compared and serialized once,
+ * and so is one that a user's tabs share.
+ */
 export declare class Views {
     #private;
     /** @param {Viewer} compute */
@@ -14,7 +22,7 @@ export declare class Views {
      */
     next(user: User, before: unknown): {
         view: unknown;
-        update: string;
+        update: any;
     };
     /** @param {User} user @param {unknown} before */
     viewOf(user: User, before: unknown): unknown;
