@@ -1,5 +1,5 @@
 // A seeded simulation of the real client and room. After each stall, it checks the input delay and the speed at which entities are drawn.
-// Set SEED to try other stalls and losses.
+// Set SEED to try other stalls and losses. A loss is a short stall of its own, so some seeds fail by putting several into a measurement.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -15,6 +15,7 @@ const NETWORKS = {
   "a steady network": { delay: 40 },
   "datagrams with jitter and loss": { delay: 60, jitter: 15, loss: 0.02 },
   "a stream with jitter and loss": { delay: 20, jitter: 15, loss: 0.02, isOrdered: true },
+  "jitter, and loss only up to each stall": { delay: 60, jitter: 15, earlierLoss: 0.05 },
 };
 
 /** Starts a player who steers all the time. `inputs` gets each input's delay, and `pictures` each animation frame. */
@@ -44,12 +45,11 @@ async function play(t, tickEvery, network) {
   /** Plays on for a while, and returns the input delay and each entity's drawn speeds. Loss delays some inputs, but a queue delays all. */
   async function measure() {
     const start = performance.now(), length = Math.max(1000, 3 * tickEvery);
-    const within = (list, from) => list.filter(({ at }) => at >= from && at < from + length);
-    await pass(length + 300 + 2 * tickEvery);
-    const delays = within(inputs, start).map(({ delay }) => delay);
+    await pass(length + 300 + 5 * tickEvery); // the pictures outlast a teleport
+    const delays = inputs.filter(({ at }) => at >= start && at < start + length).map(({ delay }) => delay);
     assert.ok(delays.length >= length / tickEvery / 2, `${delays.length} inputs`);
 
-    const shown = within(pictures, start + 2 * tickEvery), speeds = { own: [], other: [] };
+    const shown = pictures.filter(({ at }) => at >= start + 2 * tickEvery), speeds = { own: [], other: [] };
     for (const [i, picture] of shown.slice(1).entries()) {
       for (const name of ["own", "other"]) {
         const from = shown[i][name].x, to = picture[name].x;
@@ -82,7 +82,10 @@ for (const [i, tickEvery] of [16, 50, 200, 1000].entries()) {
 
       for (const part of ["up", "down", "page", "backend"]) {
         const ms = Math.round(100 + world.random() ** 2 * (3000 + 10 * tickEvery)), label = `after ${ms} ms without ${part}`;
+        world.loss = network.earlierLoss ?? world.loss;
+        if (network.earlierLoss) await pass(2000);
         await world.stall(part, ms);
+        world.loss = network.loss ?? 0;
         await pass(RECOVERY_MS);
         const after = await measure();
         assert.ok(after.delay <= before.delay + tickEvery, `${label}: the input delay went from ${before.delay} to ${after.delay} ms`);
