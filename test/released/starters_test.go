@@ -31,6 +31,7 @@ func TestStartersOfTheLastReleaseWork(t *testing.T) {
 
 			m.runOnline("trunkline upgrade")
 			applyEdits(t, m.dir, projectEdits)
+			applyEdits(t, m.dir, templateEdits[template])
 			m.run("npm test; npm run build; bundle-players dist")
 
 			playOnANewCluster(m)

@@ -24,6 +24,15 @@ var projectEdits = []edit{
 	{"set `storeGuard`", "server/main.ts", ` storeGuard: "always",`, ""},
 }
 
+// templateEdits change only the projects of one template.
+var templateEdits = map[string][]edit{
+	"shooter": {{
+		"open a link to a deleted match", "server/rooms.test.ts",
+		"const eve = await invite(\"eve\");\n  assert.equal(eve.state!.ships[0].id, \"eve\"); // the same ID now opens a new match",
+		`await assert.rejects(invite("eve"), { code: "not-found" });`,
+	}},
+}
+
 // checkoutEdits change the last release's pages and examples.
 var checkoutEdits = []edit{
 	{"define `save` without a store", "examples/chat/backend.mjs", "plain: true", "plain: true, store: false"},
@@ -48,7 +57,7 @@ func unreleasedSteps(t *testing.T) []string {
 // Proves rule 29.1.
 func TestEveryEditIsAnUpgradeStep(t *testing.T) {
 	steps := unreleasedSteps(t)
-	for _, e := range slices.Concat(projectEdits, checkoutEdits) {
+	for _, e := range slices.Concat(projectEdits, templateEdits["shooter"], checkoutEdits) {
 		i := slices.IndexFunc(steps, func(step string) bool {
 			condition, _, _ := strings.Cut(step, " | ")
 			return strings.Contains(condition, e.row)

@@ -97,6 +97,7 @@ class FakeRoom {
     return response;
   }
 
+  broadcast() {}
   checkPosts() {}
   skipCommitWhen() {}
 }

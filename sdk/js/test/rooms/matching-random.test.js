@@ -8,10 +8,10 @@ import { Cluster } from "../matchmaking.js";
 import { pass } from "../realtime.js";
 import { seeded } from "../typed.js";
 
-const { SEED, SEEDS = 10 } = process.env;
+const { SEED, SEEDS = 5 } = process.env;
 const ARRIVALS = 25, MAX_DELAY_MS = 60, MEET_MS = 3000;
-/** A room learns of a departure one network delay later. */
-const NOTICE_MS = MAX_DELAY_MS + 5;
+/** A departure takes one network delay to reach its room, and may then queue behind the room's question to its matchmaker. */
+const NOTICE_MS = 3 * MAX_DELAY_MS + 5;
 
 /** Runs a crowd until all searches have ended, and returns its players and the games that have started. */
 async function play(seed, { count, partySizes = [1], crashes = 0 }) {

@@ -8,6 +8,7 @@ import { memoryBucket } from "../../backend/testing/backend.js";
 import { connect } from "../../rooms/page/play.js";
 import { Room, call, handlersOf, refuse, seats } from "../../rooms/server/rooms.js";
 import { until } from "../node.js";
+import { delay } from "../stores.js";
 import { idOf, start } from "../typed.js";
 
 class Table extends Room {
@@ -78,6 +79,25 @@ test("a client that cancels while its socket opens never joins the room", async 
   await client.close();
   await game.as("ann").table.match();
   assert.deepEqual(joined, ["ann"]);
+});
+
+test("a waiting player whose connection goes silent gets no opponent, while an idle one does", async (t) => {
+  class Muted extends WebSocket {
+    static isMuted = false;
+    send(...args) { if (!Muted.isMuted) super.send(...args); }
+    close() { if (!Muted.isMuted) super.close(); }
+  }
+  const { game, match } = await open(t), { url, secret } = game.app.access, idle = await match("idle", "other");
+  t.mock.method(console, "warn", () => {});
+  const client = await connect({ nodes: url, app: createHash("sha256").update(secret).digest("hex"), nickname: "ghost", WebSocket: Muted });
+  t.after(() => (Muted.isMuted = false, client.close()));
+  const { id } = await client.table.match(), offerFor = (user, key) => game.as(user)["table-match"](key).joined;
+  await delay(3000); // the join's own traffic is over
+  Muted.isMuted = true;
+
+  await until(() => game.app.do(`table:${id}`, (room) => !room.sessions[0]?.connected), 20_000);
+  await game.awaitPosts();
+  assert.deepEqual([await offerFor("bob") === id, await offerFor("cat", "other")], [false, idle.id]);
 });
 
 test("an outdated client reserves no seat, and does not hinder its user's other tab", async (t) => {

@@ -15,6 +15,8 @@ export const PARTY_PATH = "/party";
 const REPORTED_USERS = 32;
 /** How long a room remembers a party of which no member has arrived. */
 const PARTY_ARRIVAL_MS = 60_000;
+/** A node notices a silent client within seconds only while messages flow, so a room with a free seat sends empty ones. */
+const BEAT_MS = 1000;
 
 /** @type {WeakMap<RoomContext, Seating>} */
 export const seatings = new WeakMap();
@@ -35,6 +37,8 @@ export class Seating {
   #reported = {};
   /** When each party was announced. @type {WeakMap<readonly string[], number>} */
   #announcedAt = new WeakMap();
+  /** @type {NodeJS.Timeout | undefined} */
+  #beatTimer;
 
   /** @param {Host} host @param {string} id @param {number} count */
   constructor(host, id, count) {
@@ -48,6 +52,7 @@ export class Seating {
     if (!this.matchmaker || host.isCopy) return;
     const { phase, admitted } = host.record;
     this.reports = new Reports(host.room, this.matchmaker, id, () => this.#describe(), phase === "present" && !admitted);
+    host.room.signal.addEventListener("abort", () => this.#setBeating(false));
   }
 
   /**
@@ -85,7 +90,21 @@ export class Seating {
 
   /** Call it when a user may have lost or regained their last connection. */
   noteConnection() {
-    if (this.#isPublic && this.#host.record.phase !== "missing") this.reports?.send();
+    const { online, admitted, phase } = this.#host.record;
+    if (!this.#isPublic || !this.reports || phase === "missing") return;
+    this.reports.send();
+    this.#setBeating(phase === "present" && !admitted && online.length > 0 && online.length < this.#count);
+  }
+
+  /** @param {boolean} isOn */
+  #setBeating(isOn) {
+    const { room } = this.#host;
+    if (isOn && !room.signal.aborted) {
+      this.#beatTimer ??= setInterval(() => void room.broadcast("{}", { unreliable: true }), BEAT_MS).unref();
+    } else {
+      clearInterval(this.#beatTimer);
+      this.#beatTimer = undefined;
+    }
   }
 
   /** @param {string} user @returns {readonly string[]} */
