@@ -1,6 +1,7 @@
 // A backend of leaderboard.js. The arguments are the node's tunnel address, the store's directory, the module of the leaderboard, and the
 // backend's capacity. It sends a message when it is ready, and responds to each later one with its rooms, and its CPU and event loop time.
 
+import { performance } from "node:perf_hooks";
 import { directoryBucket } from "@trunkline/backend";
 import { Room, serve } from "../rooms/server/rooms.js";
 
