@@ -102,6 +102,7 @@ export class Directory {
     this.#sweep();
     const party = this.#partyFor(user, region, progress);
     party.questions.set(user, { ...progress, skipped, until: Date.now() + RESERVATION_MS });
+    if (party.isComplete) party.isResumed = false;
 
     const hasMissedRoom = !party.listing && !progress.room; // it has closed before this client set off
     if (party.room && (party.skips(party.room) || hasMissedRoom)) this.#place(party);
@@ -128,18 +129,20 @@ export class Directory {
     let party = this.#parties.get(name);
     if (!party || party.isFinal && !party.questions.has(user)) {
       party = new Party(progress.party, region, Date.now());
-      party.sendTo(this.#listings.get(progress.room ?? "")); // the search may have begun on another backend
+      party.sendTo(this.#listings.get(progress.room ?? ""));
       party.room = progress.room;
+      party.isResumed = progress.room !== undefined;
       this.#parties.set(name, party);
     }
     this.#searchers.set(user, party);
     return party;
   }
 
-  /** A party with a missing member has no seats, unless its game may have begun. @param {Party} party @param {string} user */
+  /** A party with a missing member has no seats, unless that member may already be playing. @param {Party} party @param {string} user */
   #awaitMembers(party, user) {
     if (party.isFinal) return;
-    if (party.listing) party.sendTo(undefined);
+    if (party.isResumed) party.isFinal = party.isSeated(user) && Date.now() - party.since >= RESERVATION_MS;
+    else if (party.listing) party.sendTo(undefined);
     else party.isFinal = party.isSeated(user);
   }
 

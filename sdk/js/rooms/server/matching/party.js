@@ -13,6 +13,8 @@ export class Party {
   listing;
   /** Whether the search ends in `room`. */
   isFinal = false;
+  /** Whether the search began on another backend, and some members have yet to ask this one. They may have finished there. */
+  isResumed = false;
   /** Whether the room has yet to learn of the party, whose members must wait for that. */
   isAnnouncing = false;
   /** The rooms that could not be told of the party. @type {string[]} */
@@ -60,6 +62,7 @@ export class Party {
     this.listing = listing;
     this.room = listing?.id;
     this.isFinal = false;
+    this.isResumed = false;
     this.isAnnouncing = false;
   }
 }

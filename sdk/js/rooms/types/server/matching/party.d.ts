@@ -20,6 +20,8 @@ export declare class Party {
     listing: Listing | undefined;
     /** Whether the search ends in `room`. */
     isFinal: boolean;
+    /** Whether the search began on another backend, and some members have yet to ask this one. They may have finished there. */
+    isResumed: boolean;
     /** Whether the room has yet to learn of the party, whose members must wait for that. */
     isAnnouncing: boolean;
     /** The rooms that could not be told of the party. @type {string[]} */
