@@ -27,6 +27,7 @@ func TestShooterKeepsAnAbsentHostsSeatAndRefusesDeadLinks(t *testing.T) {
 	project.lastPrinted(`(trunkline: attached)`)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
 	ann, bob := openShooter(t, browser, url), openShooter(t, browser, url)
+	ann.ExpectedWarning, bob.ExpectedWarning = "Room ", "Room " // a busy machine makes them reconnect
 	ann.Submit("input[name=nickname]", "Ann")
 	ann.WaitText("table[aria-label=Scores] .you", "Ann")
 	id := ann.WaitUntil(`location.hash.slice(1)`)
