@@ -146,6 +146,18 @@ test("the past state is read-only, and a part of it can be stored", async (t) =>
   assert.match([...world.errors, ...world.warnings].join(), /read.only/);
 });
 
+// A client that sends no time cannot make an input put a live entity in two places, which would fail every later tick.
+test("a part of the past can be stored even if the input has no time", async (t) => {
+  class Marker extends clockOf([]) {
+    keep = input(() => void (this.state.kept = this.asSeen().clock));
+  }
+  const world = new World(t, Marker), ann = await world.join("ann");
+  await sendRaw(ann, { keep: null });
+  await pass(500);
+  assert.deepEqual(world.errors, []);
+  assert.ok(world.state.clock.time >= world.state.kept.time + 500);
+});
+
 test("a room without lag compensation gets no times", async (t) => {
   class Plain extends RealtimeRoom {
     look = input(() => {});

@@ -29,13 +29,13 @@ export class History {
   }
 
   /**
-   * Returns the state at the time that an input names, or undefined if it names none. The limit applies when the input runs, so a client
-   * gains nothing by holding it back.
+   * Returns the state at the time that an input names, or the newest one if it names none. The limit applies when the input runs, so a
+   * client gains nothing by holding it back.
    * @param {string} name @param {string} json all of the client's inputs for the tick
    */
   seenBy(name, json) {
     const time = JSON.parse(json)[timeKeyOf(name)], states = this.#states;
-    if (typeof time !== "number") return undefined;
+    if (typeof time !== "number") return states[states.length - 1].view;
     const newest = states[states.length - 1].tick;
     const tick = Math.min(Math.max(time / this.#tickEvery, newest - this.#limitTicks, states[0].tick), newest);
     if (this.#sampled?.tick !== tick) this.#sampled = { tick, view: freeze(this.#blender.sample(states, tick).view) };
