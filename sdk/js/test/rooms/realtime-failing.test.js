@@ -57,6 +57,44 @@ for (const [name, fail] of Object.entries(FAILURES)) {
   });
 }
 
+// The time to undo a player's repeated failures counts toward their CPU share, so that they cannot slow a room with a large state.
+test("a player pays for the passes over the state that their failing inputs cause, and causes none while they are skipped", async (t) => {
+  const world = new World(t, class extends RealtimeRoom {
+    inputsPerPacket = 1;
+    view() { return 0; }
+    fire = input(z.boolean(), (hasAmmo) => hasAmmo || refuse("no-ammo"));
+  });
+  const [ann, eve] = [await world.join("ann"), await world.join("eve")], payers = [], { end } = Mirror.prototype;
+  let payer = "", skipped = "";
+  world.room.runFor = ({ user }, action) => {
+    if (user === skipped) return undefined;
+    const outer = payer;
+    payer = user;
+    try {
+      return action();
+    } finally {
+      payer = outer;
+    }
+  };
+  t.mock.method(Mirror.prototype, "end", function (hasSucceeded) {
+    payers.push(payer);
+    end.call(this, hasSucceeded);
+  });
+  async function round(hasAmmo) {
+    payers.length = 0;
+    ann.fire(true);
+    eve.fire(hasAmmo);
+    await pass(200);
+    return [...payers];
+  }
+
+  assert.deepEqual(await round(true), [""]);
+  await round(false);
+  for (const hasAmmo of [false, true, false]) assert.deepEqual(await round(hasAmmo), ["", "eve"]);
+  skipped = "eve";
+  assert.deepEqual([await round(false), world.errors], [[""], []]);
+});
+
 test("an input that has stopped failing returns to its place", async (t) => {
   const world = new World(t, class extends RealtimeRoom {
     inputsPerPacket = 1;

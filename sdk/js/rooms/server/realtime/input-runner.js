@@ -13,7 +13,7 @@ import { isThenable } from "../host/timeout.js";
 /** @import { History } from "./history.js" */
 /** @import { QueuedInput } from "./inputs.js" */
 
-/** One input of one user. `json` has all of that user's inputs for the tick. @typedef {{ name: string, input: Input<unknown>, json: string, session: Session }} Use */
+/** One input of one user. `json` has all of that user's inputs for the tick. @typedef {{ name: string, input: Input<unknown>, json: string, session: Session, isSuspect: boolean }} Use */
 
 /** For this many runs after a failure, a session's input of that name stays out of the main batch. */
 const SUSPECT_RUNS = 100;
@@ -53,8 +53,8 @@ export class InputRunner {
       for (const name of names) {
         const input = inputs.get(name);
         if (!input) continue;
-        const use = { name, input, json, session }, runs = history?.get(name) ?? SUSPECT_RUNS;
-        if (runs < SUSPECT_RUNS) {
+        const runs = history?.get(name) ?? SUSPECT_RUNS, use = { name, input, json, session, isSuspect: runs < SUSPECT_RUNS };
+        if (use.isSuspect) {
           history?.set(name, runs + 1);
           deferred.push(session);
         }
@@ -81,8 +81,11 @@ export class InputRunner {
       }
     };
 
+    const start = () => host.runIfPresent({ name, action, caller: callerOf(session), engine: this.#mirror, isCheckpointed: true });
+    // Comparing and undoing visit the whole state, so a session that causes a pass of its own pays for it.
+    const isExtra = online[0].isSuspect && online.every((use) => use.session === session);
     try {
-      const { refused } = await host.runIfPresent({ name, action, caller: callerOf(session), engine: this.#mirror, isCheckpointed: true });
+      const { refused } = await (isExtra ? host.room.runFor(session, start) : start()) ?? {};
       if (!refused || host.record.phase !== "present") return;
       this.#noteFailure(online[passed]);
       for (const part of [online.slice(0, passed), online.slice(passed + 1)]) await this.#applyAll(part);
