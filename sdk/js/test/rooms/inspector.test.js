@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Room, call, handlersOf, refuse, task } from "../../rooms/server/rooms.js";
+import { RealtimeRoom, Room, call, handlersOf, refuse, task } from "../../rooms/server/rooms.js";
 import { start, when } from "../typed.js";
 
 class Bag extends Room {
@@ -69,6 +69,24 @@ test("an edit reaches the players and the store, unless the room has changed mea
 
   assert.equal((await inspect(game, { op: "delete" })).status, 200);
   await when(ann, ({ error }) => error?.code === "deleted");
+});
+
+test("an edit reloads a real-time room, whose private fields may refer to the replaced entities", async (t) => {
+  class Pitch extends RealtimeRoom {
+    state = { ball: { x: 0 } };
+    #ball;
+    tick() { (this.#ball ??= this.state.ball).x++; }
+    view() { return this.state; }
+  }
+  const game = await start(t, { bag: Pitch }, { inspect: true }), ann = game.as("ann").bag("ann");
+  await ann.joined;
+  await game.tick("bag", "ann");
+  const { revision } = await inspect(game);
+  assert.equal((await inspect(game, { op: "edit", revision, state: { ball: { x: 50 } } })).status, 200);
+  await game.do("bag", "ann", () => {});
+  await game.tick("bag", "ann", 2);
+  assert.equal(await game.do("bag", "ann", ({ state }) => state.ball.x), 52);
+  await when(ann, ({ state }) => state.ball.x === 52);
 });
 
 test("the inspector calls a method once for each key, and a typo is not the room's failure", async (t) => {

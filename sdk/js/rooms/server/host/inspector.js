@@ -63,6 +63,7 @@ async function change(host, { op, revision, state, task }) {
   if (revision !== undefined && revision !== revisionOf(host)) return fail(409, "conflict", "the room has changed meanwhile");
   const { object } = host.instance;
   await host.run({ name: "(inspector)", action: () => op === "edit" ? void (object.state = state) : object.delete() });
+  if (op === "edit" && host.simulation) host.room.release(); // its private fields may refer to the entities that the edit has replaced
 }
 
 /** @param {unknown} revision @param {unknown} state @param {object} current */
