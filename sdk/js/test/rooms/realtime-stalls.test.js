@@ -95,3 +95,26 @@ for (const [i, tickEvery] of [16, 50, 200, 1000].entries()) {
     });
   }
 }
+
+test("a client without a render loop that stops sending soon after a stall has no delay left in its next input", async (t) => {
+  let appliedAt = 0;
+  const world = new World(t, class extends RealtimeRoom {
+    view() { return 0; }
+    fire = input(() => void (appliedAt = performance.now()));
+  }, { isOrdered: true });
+  const ann = await world.join("ann");
+  async function delayOfClick() {
+    const start = performance.now();
+    ann.fire();
+    await pass(2000);
+    return appliedAt - start;
+  }
+
+  const before = await delayOfClick(), clicks = setInterval(() => ann.fire(), FRAME_MS);
+  await world.stall("up", 1000);
+  await pass(700);
+  clearInterval(clicks);
+  await pass(RECOVERY_MS);
+  const after = await delayOfClick();
+  assert.ok(after > 0 && after <= before + 50, `the input delay went from ${before} to ${after} ms`);
+});

@@ -43,6 +43,7 @@ export class InputClock {
   /** @param {StreamStart} settings @param {number} now @param {Record<string, unknown>} [held] */
   runLoop(settings, now, held) {
     this.#loopRanAt = performance.now();
+    this.#slowDown(now);
     this.#addDue(settings, now, held);
   }
 
@@ -56,18 +57,23 @@ export class InputClock {
     const now = performance.now();
     clearTimeout(this.#timer);
     if (now - this.#loopRanAt > IDLE_LOOP_MS) {
+      this.#slowDown(now); // first, so that time without inputs counts as lost
       this.dueAt = Math.max(this.dueAt, now - settings.tickEvery / 2);
       this.#addDue(settings, now);
     }
     if (this.#staged) this.#timer = setTimeout(() => this.#runTimer(settings), Math.max(this.dueAt - now, 4));
   }
 
+  /** @param {number} now */
+  #slowDown(now) {
+    this.dueAt += this.backlog.pause(Math.max(now - this.#time || 0, 0), this.#inputs.newest);
+    this.#time = now;
+  }
+
   /** @param {StreamStart} settings @param {number} now @param {Record<string, unknown>} [held] */
   #addDue({ tickEvery, inputsPerPacket }, now, held) {
     const inputs = this.#inputs, isHeld = Object.keys(held ?? {}).length > 0;
     let mustSend = !isHeld;
-    this.dueAt += this.backlog.pause(Math.max(now - this.#time || 0, 0), inputs.newest);
-    this.#time = now;
     if (now - this.dueAt > MAX_CATCH_UP_TICKS * tickEvery) this.dueAt = now;
     for (; this.dueAt <= now; this.dueAt += tickEvery) {
       this.ticks++;
