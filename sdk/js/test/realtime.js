@@ -82,7 +82,7 @@ export class World {
       name: "test", saved, alarm: null, sessions: this.sessions, signal: new AbortController().signal, checkPosts() {}, storeWhen() {}, skipCommitWhen() {},
       track: (_, action) => action(), do: (action) => this.#run(action), committed: () => this.#commit(),
       runFor: (_, action) => action(), wakeAfterCrash() {}, keepLoadedUntil() {},
-      every: (ms, action) => this.#timer = setInterval(() => this.isStalled("backend") || this.#run(() => action(ms)), ms),
+      every: (ms, action, { when }) => this.#timer = setInterval(() => this.isStalled("backend") || this.#run(() => when() && action(ms)), ms),
     };
     this.handlers.load(this.room);
   }

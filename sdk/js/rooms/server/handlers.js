@@ -180,6 +180,6 @@ function load(kind, room, settings) {
   /** @param {number} elapsed */
   const tick = (elapsed) => simulation?.step() ?? host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true });
   const hasUsers = () => record.online.length > 0;
-  if (!host.isCopy) room.every(kind.tickEvery, tick, { batch: Boolean(simulation), when: hasUsers });
+  if (!host.isCopy) room.every(kind.tickEvery, tick, { batch: Boolean(simulation), when: () => hasUsers() && host.presence.mayTick });
   else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => hasUsers() && tick(elapsed)));
 }

@@ -8,9 +8,13 @@ import { callerOf } from "./run.js";
 
 /** How long a page waits for the `create` of a missing room. A lobby's reply may reach the page before its post reaches the room. */
 const CREATE_WAIT_MS = 5000;
+/** On how many backends in a row a real-time room ticks although no client comes. Its own tick may be what crashes them. */
+const MAX_RECOVERIES = 3;
 
 /** Turns a room's sessions into users who join and leave. The list of those users is saved, so a crash neither repeats a join nor loses a leave. */
 export class Presence {
+  /** It is false while a recovered real-time room must wait for a client or a commit. */
+  mayTick = true;
   #host;
   /** The sessions that wait for `create`, each with a unique object by which an outdated timer is ignored. @type {Map<Session, object>} */
   #waiting = new Map();
@@ -22,7 +26,7 @@ export class Presence {
    * @type {readonly string[]}
    */
   #held = [];
-  /** Lets the room be released again, if it was loaded without anyone asking for it. */
+  /** Ends the wait of a room that was loaded without anyone asking for it. */
   #stopWaiting = () => {};
   /** The kicked users whose `leave` has yet to run. @type {string[]} */
   #leaving = [];
@@ -34,10 +38,27 @@ export class Presence {
     this.#host = host;
     this.#absent = new Set(host.record.online);
     if (!this.#absent.size || host.isCopy) return;
-    setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
-    if (!host.kind.realtime || !host.instance.object.tick) return;
-    this.#held = host.record.online;
-    host.room.keepLoadedUntil(new Promise((resolve) => this.#stopWaiting = () => resolve(undefined)));
+    const awaitAbsent = () => void setTimeout(() => this.#dropAbsent(), rejoinWait).unref();
+    if (host.kind.realtime && host.instance.object.tick) this.#recover(awaitAbsent);
+    else awaitAbsent();
+  }
+
+  /**
+   * Stores each attempt before its first tick, so that a crash cannot erase it. After the last one, the next load runs only `leave`, and
+   * later ones wait for a client.
+   * @param {() => void} awaitAbsent
+   */
+  #recover(awaitAbsent) {
+    const { record, room } = this.#host, attempts = record.recoveries;
+    this.#held = record.online;
+    this.mayTick = false;
+    if (attempts > MAX_RECOVERIES) return void new Promise((resolve) => this.#stopWaiting = () => resolve(undefined)).then(awaitAbsent);
+
+    awaitAbsent();
+    record.recoveries++;
+    room.keepLoadedUntil(new Promise((resolve) => this.#stopWaiting = () => resolve(undefined)));
+    void room.committed({ lazy: true }); // counts as a change. So would `room.do`, but the cluster would take it for a harmless tick
+    void room.committed().then((isStored) => this.mayTick ||= isStored && attempts < MAX_RECOVERIES);
   }
 
   /**
@@ -54,6 +75,8 @@ export class Presence {
     const kicked = this.#host.simulation && this.#host.room.sessions.find((other) => other.user === user && this.#kicked.has(other));
     if (kicked) throw new CloseError(REFUSED, this.#kicked.get(kicked));
     this.#absent.delete(user);
+    this.mayTick = true;
+    record.recoveries = 0;
     this.#stopWaiting(); // a room that has had a session stays for `releaseAfter`
     if (record.online.includes(user)) return;
     if (record.phase === "deleted") throw new CloseError(TRY_LATER, "The room is being deleted");

@@ -48,6 +48,7 @@ import { Replies } from "../calls/replies.js";
  * @property {string} [region] in any format: where quick match offers the room
  * @property {readonly (readonly string[])[]} [parties] in any format: the users who have searched together
  * @property {SavedInputs} [inputs] in any format
+ * @property {number} [recoveries] in any format: how often a real-time room was loaded with online users since a client last came
  */
 
 /** Runs a function of the game under its name. @typedef {<T>(name: string, action: () => T) => T} Attempt */
@@ -107,6 +108,7 @@ export class RoomRecord {
     this.admitted = kind.seats ? saved.admitted : undefined;
     this.region = saved.region;
     this.parties = saved.parties;
+    this.recoveries = saved.recoveries ?? 0;
     /** As of the load. */
     this.appliedInputs = saved.inputs;
   }
@@ -119,7 +121,7 @@ export class RoomRecord {
     const saved = {
       typedRoom, version: this.#version, life, phase, state, fields: this.#fields, shape: this.#shape, online, replies: this.replies.save(online),
       ...tasks.length > 0 && { tasks, alarmAt }, serverCalls, rateLimits: this.rateLimits.save(), admitted, region, parties, inputs,
-      aliases: state && saveAliases(state),
+      aliases: state && saveAliases(state), recoveries: this.recoveries || undefined,
     };
     return this.#json ? this.#json.encode(saved) : JSON.stringify(saved);
   }

@@ -3,6 +3,8 @@ import type { Host } from "./host.js";
 /** Turns a room's sessions into users who join and leave. The list of those users is saved, so a crash neither repeats a join nor loses a leave. */
 export declare class Presence {
     #private;
+    /** It is false while a recovered real-time room must wait for a client or a commit. */
+    mayTick: boolean;
     /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
     constructor(host: Host, rejoinWait: number);
     /**

@@ -74,6 +74,10 @@ export type Saved = {
      * in any format
      */
     inputs?: SavedInputs;
+    /**
+     * in any format: how often a real-time room was loaded with online users since a client last came
+     */
+    recoveries?: number;
 };
 export type Attempt = <T>(name: string, action: () => T) => T;
 /** All that a typed room saves: see `Saved`. The SDK keeps its alarm and its posts. */
@@ -96,6 +100,7 @@ export declare class RoomRecord {
     admitted: readonly string[] | undefined;
     region: string | undefined;
     parties: readonly (readonly string[])[] | undefined;
+    recoveries: number;
     /** As of the load. */
     appliedInputs: SavedInputs | undefined;
     /**
