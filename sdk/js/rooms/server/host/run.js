@@ -10,6 +10,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
 /** @import { RoomClass } from "../../shared/types.js" */
 /** @import { ClientVersions } from "../client-version.js" */
 /** @import { Engine, Transaction } from "../state/engine.js" */
+/** @import { Originals } from "../state/originals.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
 
@@ -37,6 +38,7 @@ import { BuiltinWatch } from "../state/prototype-pollution.js";
  * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {ClientVersions} clients
+ * @property {Originals} [originals] only a real-time room has them
  * @property {() => string[]} fieldNames lists the public fields that hold data, and are read-only
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember
@@ -171,7 +173,9 @@ export class Run {
     this.#admitted = admitted;
     if (access !== "write") return;
     const constants = new ConstantGuard(context.id, (text) => this.warn("constant", text));
-    const transaction = engine.begin(state, { constants, builtins: this.builtins, onLateWrite: (path) => rejectLateWrite(context, path) });
+    const transaction = engine.begin(state, {
+      constants, builtins: this.builtins, originals: context.originals, onLateWrite: (path) => rejectLateWrite(context, path),
+    });
     this.#writing = { transaction, constants };
   }
 

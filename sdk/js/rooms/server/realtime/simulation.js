@@ -3,6 +3,7 @@ import { REFUSED } from "../../shared/protocol.js";
 import { Reader, Writer } from "../../shared/realtime/bytes.js";
 import { MAX_PACKET, readPacketHeader } from "../../shared/realtime/protocol.js";
 import { Mirror } from "../state/mirror.js";
+import { Originals } from "../state/originals.js";
 import { onlineSetOf } from "../views/events.js";
 import { FrameStream } from "./frame-stream.js";
 import { History } from "./history.js";
@@ -36,6 +37,7 @@ export class Simulation {
     this.#host = host;
     this.#history = settings.lagCompensation && new History(settings.lagCompensation, settings.tickEvery);
     this.#runner = new InputRunner(host, this.#mirror, this.#history);
+    host.context.originals = new Originals(host.instance.firstState);
     this.settings = settings;
     this.inputs = new Inputs(settings, host.record.appliedInputs ?? []);
   }
@@ -89,12 +91,23 @@ export class Simulation {
       await this.#runner.apply(this.inputs.take(onlineSetOf(host.record.online)));
       const action = () => synchronous(object.tick?.(this.settings.tickEvery), this.#mirror);
       if (object.tick) await host.runIfPresent({ name: "tick", action, engine: this.#mirror, isCheckpointed: true, lacksCaller: true });
+      this.#checkOriginals();
     } finally {
       this.tick++;
       this.#deltas.byBase.clear();
       host.publisher.showTick();
       this.#checkDuration(performance.now() - start);
     }
+  }
+
+  /** Reports the room's first lost write. */
+  #checkOriginals() {
+    const host = this.#host, path = host.context.originals?.findLostWrite(host.record.state);
+    if (!path) return;
+    host.context.originals = undefined;
+    host.report(new TypeError(`a write to ${path} was lost, because it went to an object that the constructor, join or a call has added, and the ` +
+      "state has only a copy; take entities from this.state in tick, and create their bodies there, or add copy(value) of an object of your own"),
+    `${host.kind.name}.tick`);
   }
 
   /** @param {number} duration */

@@ -100,7 +100,7 @@ export function linkAliases(state, groups) {
 }
 
 /** @param {any} state @param {Keys} keys @returns {any} */
-function partAt(state, keys) {
+export function partAt(state, keys) {
   let part = state;
   for (const key of keys) part = isContainer(part) && Object.hasOwn(part, key) ? Reflect.get(part, key) : undefined;
   return isContainer(part) ? part : undefined;

@@ -36,10 +36,11 @@ export class Draft {
   #hider = new PrototypeHider();
 
   /** @param {object} before @param {Guards} guards */
-  constructor(before, { constants, builtins, onLateWrite }) {
+  constructor(before, { constants, builtins, onLateWrite, originals }) {
     this.constants = constants;
     this.builtins = builtins;
     this.onLateWrite = onLateWrite;
+    this.originals = originals;
     this.aliased = aliasedIn(before);
     this.#root = new DraftNode(this, { state: before });
     this.#root.ownContent();

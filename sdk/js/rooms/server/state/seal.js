@@ -8,6 +8,7 @@ import { findName, namedKeyError } from "./named-keys.js";
 import { Routes } from "./routes.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 import { passTwin } from "./twins.js";
+/** @import { Keys } from "./aliases.js" */
 /** @import { Origin } from "./constants.js" */
 /** @import { Draft } from "./draft.js" */
 
@@ -22,6 +23,8 @@ const MAX_FROZEN_PATHS = 5;
 export const pathOf = ({ parent, key }) => parent ? pathOf(parent) + step(key) : String(key);
 /** @param {Place} place */
 const pathTo = (place) => () => pathOf(place);
+/** @param {Place} place @returns {Keys} */
+const keysOf = ({ parent, key }) => parent ? [...keysOf(parent), key] : [];
 
 /** @param {unknown} state @returns {asserts state is object} */
 export function checkRoot(state) {
@@ -118,6 +121,7 @@ export class Sealer {
     if (this.frozenPaths.length < MAX_FROZEN_PATHS && Object.isFrozen(object)) this.frozenPaths.push(pathOf(place));
     origin.place = place;
     this.#placed.push(origin);
+    this.#draft.originals?.watch(object, keysOf(place));
     return place.result = Object.freeze(this.#copy(object, place));
   }
 

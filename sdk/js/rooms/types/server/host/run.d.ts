@@ -4,6 +4,7 @@ import type { EventMessage } from "../../shared/protocol.js";
 import type { RoomClass } from "../../shared/types.js";
 import type { ClientVersions } from "../client-version.js";
 import type { Engine } from "../state/engine.js";
+import type { Originals } from "../state/originals.js";
 import type { Phase } from "../storage/record.js";
 import type { SavedTask } from "../task.js";
 export type Snapshot = {
@@ -62,6 +63,10 @@ export type RoomContext = {
     isCopy: boolean;
     clients: ClientVersions;
     /**
+     * only a real-time room has them
+     */
+    originals?: Originals;
+    /**
      * lists the public fields that hold data, and are read-only
      */
     fieldNames: () => string[];
@@ -80,6 +85,7 @@ export type RoomContext = {
 /** @import { RoomClass } from "../../shared/types.js" */
 /** @import { ClientVersions } from "../client-version.js" */
 /** @import { Engine, Transaction } from "../state/engine.js" */
+/** @import { Originals } from "../state/originals.js" */
 /** @import { Phase } from "../storage/record.js" */
 /** @import { SavedTask } from "../task.js" */
 /**
@@ -105,6 +111,7 @@ export type RoomContext = {
  * @property {symbol} id distinguishes this load of the room, without keeping it in memory
  * @property {boolean} isCopy whether the room is a copy in a dry run
  * @property {ClientVersions} clients
+ * @property {Originals} [originals] only a real-time room has them
  * @property {() => string[]} fieldNames lists the public fields that hold data, and are read-only
  * @property {(Class: RoomClass, id: string) => string} nameOf
  * @property {(member: object) => string} nameOfMember

@@ -24,3 +24,5 @@ export declare function saveAliases(state: object): SavedAliases | undefined;
 export declare function isAliased(state: object, object: object): boolean;
 /** Makes the saved places of a parsed state share their objects again. @param {unknown} state @param {SavedAliases} groups */
 export declare function linkAliases(state: unknown, groups: SavedAliases): void;
+/** @param {any} state @param {Keys} keys @returns {any} */
+export declare function partAt(state: any, keys: Keys): any;

@@ -13,12 +13,13 @@ export declare class Draft implements Transaction {
     constants: import("./constants.js").ConstantGuard;
     builtins: import("./prototype-pollution.js").BuiltinWatch;
     onLateWrite: (path: string) => void;
+    originals: import("./originals.js").Originals | undefined;
     aliased: Set<object> | undefined;
     /** The nodes of objects that may be in several places. @type {Map<object, DraftNode> | undefined} */
     aliasedNodes: Map<object, DraftNode> | undefined;
     hasEnded: boolean;
     /** @param {object} before @param {Guards} guards */
-    constructor(before: object, { constants, builtins, onLateWrite }: Guards);
+    constructor(before: object, { constants, builtins, onLateWrite, originals }: Guards);
     /** @type {object} */
     get state(): object;
     set state(state: object);

@@ -1,0 +1,11 @@
+import type { Keys } from "./aliases.js";
+/** Watches the originals of one real-time room, without keeping them in memory. */
+export declare class Originals {
+    #private;
+    /** @param {object} firstState the constructor's */
+    constructor(firstState: object);
+    /** Watches one level of an object, whose copy the state gets. @param {object} object @param {Keys} keys */
+    watch(object: object, keys: Keys): void;
+    /** Checks the next few originals, and returns the path of a lost write, if any. Call it after each tick. @param {object} state */
+    findLostWrite(state: object): string | undefined;
+}
