@@ -86,7 +86,7 @@ class FakeRoom {
   }
 
   committed() {
-    return this.#queue.then(() => !this.signal.aborted);
+    return this.#queue.then(() => this.#cluster.storeWorks).then(() => !this.signal.aborted);
   }
 
   track(_, action) {
@@ -217,6 +217,8 @@ export class Cluster {
   alarms = new Map();
   /** The requests that rooms have sent to each other. */
   requests = [];
+  /** Commits are confirmed once this has resolved. */
+  storeWorks = Promise.resolve();
 
   /** @param {() => number} [delay] returns a one-way delay */
   constructor(rooms, delay = () => 20) {
@@ -232,6 +234,10 @@ export class Cluster {
   /** Unloads a room as a crash would. Its clients rejoin. */
   crash(name) {
     this.rooms.get(name)?.release();
+  }
+
+  stallStore(ms) {
+    this.storeWorks = sleep(ms);
   }
 
   /** Returns a user's client. `onDial` is called with the name of each room that it connects to. */

@@ -10,16 +10,20 @@ import { CallError, Refusal } from "../shared/errors.js";
  * @typedef {object} Visit
  * @property {any} room its handle
  * @property {boolean} wasOpen whether the game had joined the room before the search, which must then leave the handle open
+ * @property {number} since
  * @property {boolean} isSeated
  * @property {boolean} isFinal
+ * @property {boolean} fillsRoom
  * @property {boolean} needsRenewal whether the matchmaker expects further questions
- * @property {() => void} stop removes the visit's timer and listener
+ * @property {() => void} stop removes the visit's listener
  */
 
 const DEADLINE_MS = 30_000;
 const POLL_MS = 400;
 /** A room that has not admitted the player by then is skipped. The time doubles with each such room, in case every `join` is slow. */
 const ADMISSION_MS = 5000;
+/** A late join still runs, and one that fills the room usually starts the game. So this outlasts the default `functionTimeout`. */
+const LAST_SEAT_MS = 20_000;
 /** A player who has a seat keeps it if the matchmaker is unresponsive for this long. */
 const SILENCE_MS = 3000;
 /** The refusals of a room that the matchmaker has offered by mistake. */
@@ -52,6 +56,7 @@ export class Search {
   /** Counts the outcomes of visits. An offer that was requested before the last one is outdated. */
   #outcomes = 0;
   #isAsking = false;
+  #askedAt = Date.now();
   #answeredAt = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #deadline;
@@ -109,23 +114,28 @@ export class Search {
   }
 
   #onPoll() {
-    if (this.#visit?.isSeated && Date.now() - this.#answeredAt > SILENCE_MS) this.#succeed();
-    else void this.#ask();
+    const visit = this.#visit, now = Date.now();
+    if (visit?.isSeated && now - this.#answeredAt > SILENCE_MS) return this.#succeed();
+    if (visit && !visit.isSeated && now - visit.since >= (visit.fillsRoom ? LAST_SEAT_MS : this.#admissionMs)) {
+      this.#admissionMs *= 2;
+      return this.#onRefusal(timeoutError("the offered room did not respond"));
+    }
+    void this.#ask();
   }
 
   async #ask() {
-    const { call, party, patience } = this.#request;
     if (this.#isAsking || this.hasEnded || this.#visit?.needsRenewal === false) return;
-    const outcomes = this.#outcomes, retry = this.#retry;
-    /** @type {Progress} */
-    const progress = { party, patience, room: this.#visit?.room.id, isSeated: this.#visit?.isSeated, retry };
+    const { call } = this.#request;
     this.#matchmaker ??= this.#acquire();
     const { link } = this.#matchmaker;
 
     this.#isAsking = true;
-    let offer;
+    let offer, outcomes;
     try {
-      offer = await link.call(call, call === "find" ? [...this.#skipped, ...retry ? [retry] : [], progress] : undefined);
+      await link.joined; // so that even the first interval shows how slow the matchmaker is
+      if (this.hasEnded) return;
+      outcomes = this.#outcomes;
+      offer = await link.call(call, call === "find" ? this.#nextQuestion() : undefined);
     } catch (error) {
       return this.#onMatchmakerError(error);
     } finally {
@@ -135,6 +145,14 @@ export class Search {
     this.#answeredAt = Date.now();
     if (outcomes !== this.#outcomes) void this.#ask();
     else if (!this.hasEnded) this.#follow(/** @type {Offer} */ (offer));
+  }
+
+  #nextQuestion() {
+    const { party, patience } = this.#request, retry = this.#retry, now = Date.now();
+    /** @type {Progress} */
+    const progress = { party, patience, interval: now - this.#askedAt, room: this.#visit?.room.id, isSeated: this.#visit?.isSeated, retry };
+    this.#askedAt = now;
+    return [...this.#skipped, ...retry ? [retry] : [], progress];
   }
 
   /** Unless the search fails, the next poll asks again. @param {unknown} error */
@@ -153,7 +171,7 @@ export class Search {
 
   /** @param {Offer} offer */
   #follow(offer) {
-    const { room: id, isFinal = false } = typeof offer === "string" ? { room: offer, isFinal: true } : offer;
+    const { room: id, isFinal = false, fillsRoom = false } = typeof offer === "string" ? { room: offer, isFinal: true, fillsRoom: true } : offer;
     this.#retry = undefined;
     if (id !== this.#visit?.room.id) {
       this.#leave();
@@ -161,6 +179,7 @@ export class Search {
     }
     if (!this.#visit) return;
     this.#visit.isFinal = isFinal;
+    this.#visit.fillsRoom = fillsRoom;
     this.#visit.needsRenewal = typeof offer !== "string";
     if (isFinal && this.#visit.isSeated) this.#succeed();
   }
@@ -168,27 +187,16 @@ export class Search {
   /** @param {string} id */
   #enter(id) {
     const room = this.#join(id);
-    const timer = setTimeout(() => {
-      this.#admissionMs *= 2;
-      this.#onRefusal(timeoutError("the offered room did not respond"));
-    }, this.#admissionMs);
-    const unsubscribe = room.subscribe(() => {
+    const stop = room.subscribe(() => {
       if (room.status === "closed") this.#onClose(room.error);
       else if (/^(join|view)-failed$/.test(room.waiting)) this.#onRefusal(new Error(`${room.waiting}; see the backend's log`));
     });
-    function stop() {
-      clearTimeout(timer);
-      unsubscribe();
-    }
 
     /** @type {Visit} */
-    const visit = { room, wasOpen: room.status !== "connecting", isSeated: false, isFinal: false, needsRenewal: true, stop };
+    const visit = { room, wasOpen: room.status !== "connecting", since: Date.now(), isSeated: false, isFinal: false, fillsRoom: false, needsRenewal: true, stop };
     this.#visit = visit;
     const isCurrent = () => this.#visit === visit && !this.hasEnded;
-    room.joined.then(() => {
-      clearTimeout(timer);
-      if (isCurrent()) this.#onSeated(visit);
-    }, (/** @type {Error} */ error) => isCurrent() && this.#onRefusal(error));
+    room.joined.then(() => isCurrent() && this.#onSeated(visit), (/** @type {Error} */ error) => isCurrent() && this.#onRefusal(error));
   }
 
   /** @param {Visit} visit */

@@ -9,7 +9,7 @@ import { pass } from "../realtime.js";
 
 const deleted = (link) => link.end(1000, "Room deleted");
 const room = (link, { n }) => link.receive(JSON.stringify({ sync: n, life: "a", view: {} }));
-const slowRoom = (link, message) => setTimeout(() => room(link, message), 2000);
+const slowRoom = (link, message) => setTimeout(() => room(link, message), 7000);
 /** Responds to each `find` with the next ID, as a matchmaker of 0.8.0 may. */
 const offers = (...ids) => (link, { n, call }) => call ? link.receive(JSON.stringify({ replies: [{ n, value: ids.shift() }] })) : room(link, { n });
 
@@ -44,7 +44,7 @@ test("a search fails if the matchmaker is deleted every time", async () => {
   assert.equal(opened.length, length);
 });
 
-test("a search keeps an offer that is a bare ID, however long its join takes", async () => {
+test("a search keeps an offer that is a bare ID, although its join is slow", async () => {
   const { game } = scriptedGame(offers("m-1", "m-2"), slowRoom);
   assert.equal(await outcomeOf(game.table.match()), "m-1");
 });

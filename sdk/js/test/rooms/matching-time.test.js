@@ -116,6 +116,26 @@ test("a search skips a stuck room", async (t) => {
   assert.notEqual(bob.room.id, ann.room.id);
 });
 
+for (const [fault, cause] of Object.entries({ room: (_, room) => room.hang().catch(() => {}), store: (cluster) => cluster.stallStore(15_000) })) {
+  test(`a search that takes the last seat waits for a stalled ${fault}, so that the game does not start without its player`, async (t) => {
+    const { cluster, search, seat } = open(t), ann = await seat("ann");
+    await pass(1000);
+    cause(cluster, ann.room);
+    const bob = search("bob");
+    await pass(16_000);
+    assert.deepEqual(playersOf(ann, bob), ["ann,bob", "ann,bob"]);
+    cluster.errors.length = 0; // the call has timed out
+  });
+}
+
+test("a search gives up even the last seat in time to find another room", async (t) => {
+  const { cluster, search, seat } = open(t), ann = await seat("ann");
+  void cluster.load(`table:${ann.room.id}`).do(() => new Promise(() => {}));
+  const bob = search("bob");
+  await pass(22_000);
+  assert.notEqual(bob.room.id, ann.room.id);
+});
+
 test("a search succeeds although every join is slow", async () => {
   class Slow extends tableFor(2) {
     join() { return new Promise((resolve) => setTimeout(resolve, 7000)); }
@@ -197,6 +217,32 @@ test("a new room learns of its party, although the matchmaker crashes before it 
   cluster.crash("table-match");
   await until(() => friends.every(({ room }) => room));
   assert.deepEqual(cluster.load(`table:${friends[0].room.id}`).data.host.seating.partyOf("cat"), party);
+});
+
+for (const [fault, cause] of Object.entries({
+  "the matchmaker crashes": (cluster) => cluster.crash("table-match"),
+  "a member is offline for 4 s": (_, page) => {
+    page.vanish(20_000);
+    setTimeout(() => page.reappear(), 4000);
+  },
+})) {
+  test(`a party stays together whenever ${fault}`, async (t) => {
+    for (let faultAt = 400; faultAt <= 1200; faultAt += 50) {
+      const { cluster, search } = open(t, 4), party = ["ann", "bob"], page = Object.assign(cluster.open("bob"), { delay: 60 });
+      const ann = search("ann", { party }), bob = search("bob", { party, page });
+      await pass(faultAt);
+      cause(cluster, ann.page);
+      await until(() => [ann, bob].every(({ room, error }) => room ?? error));
+      assert.deepEqual([ann.error, bob.error, ann.room?.id], [undefined, undefined, bob.room?.id], `at ${faultAt} ms`);
+    }
+  });
+}
+
+test("a party finds a room although a member's round trip takes 2 s", async (t) => {
+  const { cluster, search } = open(t, 4), party = ["ann", "bob"], page = Object.assign(cluster.open("bob"), { delay: 1000 });
+  const ann = search("ann", { party }), bob = search("bob", { party, page });
+  await pass(20_000);
+  assert.deepEqual([ann.room?.status, bob.room?.id], ["connected", ann.room?.id]);
 });
 
 test("a room stays listed while its player waits, even if its reports are slow, and expires once it is gone", async (t) => {

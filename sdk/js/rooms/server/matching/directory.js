@@ -9,8 +9,9 @@ import { Party } from "./party.js";
 
 /** A listing in the store. Releases up to 0.8.0 need `reserved` and `deadlines`. @typedef {Report & { id: string, until: number, reserved: [], deadlines: [] }} SavedListing */
 
-/** How long a reservation outlasts its client's last question. A hidden tab asks only once per second. */
+/** How long a reservation outlasts its client's last question. A client that asks more slowly gets two of its intervals, up to the maximum. */
 const RESERVATION_MS = 1500;
+const MAX_RESERVATION_MS = 10_000;
 /** How long it outlasts its client's session, because the room's report of the arrival may come later. */
 const LAST_REPORT_MS = 300;
 /** How long an ID may open its room. */
@@ -101,17 +102,21 @@ export class Directory {
   find(user, region, skipped, progress) {
     this.#sweep();
     const party = this.#partyFor(user, region, progress);
-    party.questions.set(user, { ...progress, skipped, until: Date.now() + RESERVATION_MS });
+    const lifetime = Math.min(Math.max(2 * progress.interval, RESERVATION_MS), MAX_RESERVATION_MS);
+    const question = { ...progress, skipped, until: Date.now() + lifetime };
+    party.questions.set(user, question);
     if (party.isComplete) party.isResumed = false;
 
     const hasMissedRoom = !party.listing && !progress.room; // it has closed before this client set off
     if (party.room && (party.skips(party.room) || hasMissedRoom)) this.#place(party);
-    else if (party.isFinal && party.isSeated(user)) return { room: party.room, isFinal: true };
+    else if (party.isFinal && party.isSeated(user)) return party.offer;
     else if (!party.isComplete) this.#awaitMembers(party, user);
     else if (!party.room || this.#isLockedOut(party)) this.#place(party);
     else if (party.users.every((member) => party.isSeated(member))) this.#settle(party);
 
-    return party.isAnnouncing ? {} : { room: party.room, isFinal: party.isFinal };
+    const { offer } = party;
+    if (offer.room !== progress.room) question.isSeated = false; // the client will leave its room
+    return offer;
   }
 
   /** Call it when a user's client has left or lost its connection. @param {string} user */
@@ -140,10 +145,11 @@ export class Directory {
 
   /** A party with a missing member has no seats, unless that member may already be playing. @param {Party} party @param {string} user */
   #awaitMembers(party, user) {
+    const { listing } = party, isSeated = party.isSeated(user);
     if (party.isFinal) return;
-    if (party.isResumed) party.isFinal = party.isSeated(user) && Date.now() - party.since >= RESERVATION_MS;
-    else if (party.listing) party.sendTo(undefined);
-    else party.isFinal = party.isSeated(user);
+    if (party.isResumed) party.isFinal = isSeated && Date.now() - party.since >= RESERVATION_MS;
+    else if (!listing || isSeated && party.users.every((member) => listing.users.includes(member))) party.isFinal = isSeated;
+    else party.sendTo(undefined);
   }
 
   /** Reports whether a party's room has stopped admitting players before all members were in. @param {Party} party */

@@ -67,6 +67,11 @@ export class Listing {
     return settled;
   }
 
+  /** Whether every seat is taken or reserved. */
+  get isBooked() {
+    return this.count + this.expected >= this.#seats;
+  }
+
   get isWaitingForAbsent() {
     return this.away > 0 && !freeSeats(this.#seats, this.count, this.away);
   }

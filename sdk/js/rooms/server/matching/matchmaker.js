@@ -145,8 +145,9 @@ class Matchmaker {
 
 /** A client that sends no progress searches alone, and takes the first offer. @param {unknown} given @param {string} user @returns {Progress | undefined} */
 function readProgress(given, user) {
-  const { party = [], patience = 0, room, isSeated, retry } = isRecord(given) ? given : {};
-  if (!Array.isArray(party) || !party.every((member) => typeof member === "string") || typeof patience !== "number") return undefined;
+  const { party = [], patience = 0, interval = 0, room, isSeated, retry } = isRecord(given) ? given : {};
+  if (!Array.isArray(party) || !party.every((member) => typeof member === "string")) return undefined;
+  if (typeof patience !== "number" || typeof interval !== "number") return undefined;
   const text = (/** @type {unknown} */ value) => typeof value === "string" ? value : undefined;
-  return { party: [...new Set([...party, user])].sort(), patience, room: text(room), isSeated: isSeated === true, retry: text(retry) };
+  return { party: [...new Set([...party, user])].sort(), patience, interval, room: text(room), isSeated: isSeated === true, retry: text(retry) };
 }

@@ -1,4 +1,4 @@
-/** @import { Progress } from "../../shared/matching.js" */
+/** @import { Offer, Progress } from "../../shared/matching.js" */
 /** @import { Listing } from "./listing.js" */
 
 /** A user's latest question, which counts until its time. @typedef {Progress & { skipped: unknown[], until: number }} Question */
@@ -37,6 +37,12 @@ export class Party {
 
   get patience() {
     return Math.min(...[...this.questions.values()].map(({ patience }) => patience));
+  }
+
+  /** A room that has lost its listing may have closed on the party's arrival. @returns {Exclude<Offer, string>} */
+  get offer() {
+    if (!this.room || this.isAnnouncing) return {};
+    return { room: this.room, isFinal: this.isFinal, fillsRoom: this.listing?.isBooked ?? true };
   }
 
   /** @param {string} user */

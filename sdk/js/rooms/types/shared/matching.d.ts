@@ -8,6 +8,10 @@ export type Progress = {
      */
     patience: number;
     /**
+     * the milliseconds since its previous question, or since the search began
+     */
+    interval: number;
+    /**
      * the room that the client is joining or has joined
      */
     room?: string;
@@ -23,19 +27,22 @@ export type Progress = {
 export type Offer = string | {
     room?: string;
     isFinal?: boolean;
+    fillsRoom?: boolean;
 };
 /**
  * What a client tells the matchmaker in each `find`, after the IDs of the rooms to skip.
  * @typedef {object} Progress
  * @property {string[]} party the users who search together
  * @property {number} patience for how many milliseconds in all the search may wait for a better room
+ * @property {number} interval the milliseconds since its previous question, or since the search began
  * @property {string} [room] the room that the client is joining or has joined
  * @property {boolean} [isSeated] whether it has joined
  * @property {string} [retry] a skipped room that was only full or closed, and may be offered again later
  */
 /**
- * The room to join, if any, and whether the search ends there. A bare ID is final, and the client need not ask again.
- * @typedef {string | { room?: string, isFinal?: boolean }} Offer
+ * The room to join, if any, whether the search ends there, and whether the room is full once all who were sent there have arrived. A bare
+ * ID is final and may fill its room, and the client need not ask again.
+ * @typedef {string | { room?: string, isFinal?: boolean, fillsRoom?: boolean }} Offer
  */
 /** The limit keeps a room's name within 64 bytes. */
 export declare const KEY: RegExp;

@@ -63,6 +63,8 @@ export declare class Listing {
     get expected(): number;
     /** The number of users, except those who have not confirmed their arrival, and so may have cancelled on their way in. */
     get settled(): number;
+    /** Whether every seat is taken or reserved. */
+    get isBooked(): boolean;
     get isWaitingForAbsent(): boolean;
     /** Reports whether the room can be offered to this many users. @param {number} size @param {number} now */
     fits(size: number, now: number): boolean;

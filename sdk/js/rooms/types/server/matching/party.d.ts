@@ -1,6 +1,6 @@
-/** @import { Progress } from "../../shared/matching.js" */
+/** @import { Offer, Progress } from "../../shared/matching.js" */
 /** @import { Listing } from "./listing.js" */
-import type { Progress } from "../../shared/matching.js";
+import type { Offer, Progress } from "../../shared/matching.js";
 import type { Listing } from "./listing.js";
 export type Question = Progress & {
     skipped: unknown[];
@@ -31,6 +31,8 @@ export declare class Party {
     get size(): number;
     get isComplete(): boolean;
     get patience(): number;
+    /** A room that has lost its listing may have closed on the party's arrival. @returns {Exclude<Offer, string>} */
+    get offer(): Exclude<Offer, string>;
     /** @param {string} user */
     isSeated(user: string): boolean;
     /** Reports whether the party must not be sent to a room now. @param {string} id */
