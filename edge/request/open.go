@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -65,6 +66,9 @@ func (s *Server) Sweep() {
 		if hasUnreadInput && r.conn.pc.PeerHasLeft() {
 			r.cancel()
 		}
+		if r.outlivesToken(now) {
+			r.stop(problemTokenExpired)
+		}
 		if r.login != nil && now.Sub(r.loginCheckedAt) >= time.Second {
 			r.loginCheckedAt = now
 			if r.login.HasEnded(now) {
@@ -72,6 +76,13 @@ func (s *Server) Sweep() {
 			}
 		}
 	}
+}
+
+var problemTokenExpired = gateway.Unauthorized("The token has expired.")
+
+// outlivesToken reports whether r is an endless stream whose token the node would now reject. As with a plain WebSocket, a guest is exempt.
+func (r *request) outlivesToken(now time.Time) bool {
+	return r.endless.Load() && !r.expires.IsZero() && !r.join.Grant.IsGuest() && now.Sub(r.expires) >= auth.Leeway
 }
 
 // HasOpen reports whether a request for a room is open, or an upgrade awaits its response.

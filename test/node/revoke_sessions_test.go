@@ -17,6 +17,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/bubble"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
@@ -56,8 +57,9 @@ func startRotation(t *testing.T) *rotation {
 	return r
 }
 
-// streamForAMinute sends one byte per second.
+// streamForAMinute sends one byte per second, with the content type that the query names.
 func streamForAMinute(w http.ResponseWriter, req *http.Request) {
+	w.Header().Set("Content-Type", req.URL.Query().Get("type"))
 	for i := 0; i < 60 && req.Context().Err() == nil; i++ {
 		_, _ = io.WriteString(w, ".")
 		_ = http.NewResponseController(w).Flush()
@@ -216,6 +218,28 @@ func TestPlainWebSocketEndsWithItsToken(t *testing.T) {
 		expectTokenExpired(t, sockets)
 		if got := hathora.All(); len(got) > 0 {
 			t.Errorf("Hathora's client closed with %d, although its SDK does not log in again", got)
+		}
+	})
+}
+
+func TestEventStreamEndsWithItsToken(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		r := startRotation(t)
+		read := func(contentType string) (seconds int64, err error) {
+			token := r.token(t, r.newSecret, 10*time.Second)
+			resp, err := r.node.HTTPClient().Get("http://" + r.node.Client + "/room/abc?type=" + contentType + "&token=" + token)
+			harness.Check(t, err)
+			defer resp.Body.Close()
+			return io.Copy(io.Discard, resp.Body)
+		}
+
+		want := int64((10*time.Second + auth.Leeway).Seconds())
+		if seconds, _ := read("text/event-stream"); seconds < want-2 || seconds > want+3 {
+			t.Errorf("the event stream lasted %d s, want about %d", seconds, want)
+		}
+		if seconds, err := read("text/plain"); err != nil || seconds != 60 {
+			t.Errorf("a download ended after %d s with %v, want it to finish", seconds, err)
 		}
 	})
 }

@@ -11,8 +11,6 @@ import { Spectator } from "./spectator.js";
 /** It is half of a node's default limit on a room's open requests, which include posts and server calls. */
 const MAX_SPECTATORS = 2000;
 const MAX_STREAMS_PER_USER = 8;
-/** The node checks a token only when a stream opens, so the client has to open a new one after this time. */
-const MAX_STREAM_MS = 600_000;
 /** Later events are dropped while this many characters wait for a round. Otherwise each slow round would make the next one longer. */
 const MAX_WAITING_EVENTS = 64 << 10;
 const HEADERS = { "content-type": "text/event-stream", "cache-control": "no-store" };
@@ -99,10 +97,6 @@ export class Audience {
 
   /** Makes the next round send a heartbeat, and returns its number. That round also repeats a check or a view that depends on the time. */
   beat() {
-    const now = performance.now();
-    for (const spectator of this.#spectators) {
-      if (now - spectator.openedAt > MAX_STREAM_MS) spectator.close();
-    }
     lastBeat++;
     this.#beat = lastBeat;
     this.#schedule();

@@ -18,7 +18,6 @@ export class Spectator {
   /** Whether it has missed an update because its client was reading slowly. */
   isBehind = false;
   hasEnded = false;
-  openedAt = performance.now();
   /** @type {ReadableStreamDefaultController<Uint8Array> | undefined} */
   #controller;
   #onEnd;
