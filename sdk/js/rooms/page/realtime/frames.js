@@ -25,7 +25,7 @@ export class FrameDecoder {
   decode(bytes) {
     const reader = new Reader(bytes), header = readFrameHeader(reader), { number, base } = header, views = this.#views;
     if (header.stream !== this.stream || number <= this.newest || !views.has(base)) return undefined;
-    const view = freeze(this.#codec.decode(reader, views.get(base)));
+    const view = this.#codec.decode(reader, views.get(base));
     if (!reader.isAtEnd) throw malformed();
 
     this.newest = number;

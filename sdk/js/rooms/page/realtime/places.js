@@ -4,20 +4,17 @@ import { isObject, mapParts } from "../../shared/realtime/blend.js";
 
 /** @typedef {{ entity: object, view: unknown, path: string[] }} Place */
 
-/** The place that was last found in each view. @type {WeakMap<object, Place>} */
-const places = new WeakMap();
-
-/** Returns undefined without an entity, and throws if it is not a part of the view. @param {unknown} entity @param {unknown} view */
-export function placeOf(entity, view) {
+/**
+ * Returns undefined without an entity, and throws if it is not a part of the view.
+ * @param {unknown} entity @param {unknown} view @param {Place | undefined} likely its path is tried before a search @returns {Place | undefined}
+ */
+export function placeOf(entity, view, likely) {
   if (!isObject(entity) || !isObject(view)) return undefined;
-  const known = places.get(view);
-  if (known?.entity === entity) return known;
+  if (likely?.path.reduce((part, key) => part?.[key], view) === entity) return { entity, view, path: likely.path };
 
   const path = search(entity, view);
   if (!path) throw new TypeError("own must return an object of the view itself, such as view.players[game.user], and not a copy");
-  const place = { entity, view, path };
-  places.set(view, place);
-  return place;
+  return { entity, view, path };
 }
 
 /** Searches level by level, because an entity is rarely as deep as a map's tiles. @param {object} part @param {unknown} root */

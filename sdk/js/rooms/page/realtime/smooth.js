@@ -58,7 +58,7 @@ export function smooth(room, options = {}) {
 
     const { pending } = connection.inputs, remaining = Math.min(Math.max((clock.dueAt - now) / settings.tickEvery, 0), 1);
     if (!isReconciled) {
-      const place = placeOf(own(/** @type {any} */ (newest)), newest);
+      const place = placeOf(own(/** @type {any} */ (newest)), newest, predictedPlace);
       prediction.reconcile(place?.entity, pending, isSameEntity(place, predictedPlace));
       predictedPlace = place;
       isReconciled = true;
@@ -66,7 +66,7 @@ export function smooth(room, options = {}) {
     const predicted = prediction.advance(now, pending, remaining, clock.ticks !== ticks);
 
     // When the player gets another entity, the picture still shows the previous one as their own for a moment.
-    const shown = placeOf(own(/** @type {any} */ (from)), from);
+    const shown = placeOf(own(/** @type {any} */ (from)), from, predictedPlace);
     return shown && isSameEntity(shown, predictedPlace) ? replace(view, shown.path, predicted) : view;
   };
 }

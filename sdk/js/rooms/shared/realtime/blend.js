@@ -1,5 +1,7 @@
 // Interpolates between two views, without knowing which of their parts are entities.
 
+import { thaw } from "../json.js";
+
 /** A view, and the room's tick at which it was current. @typedef {{ view: unknown, tick: number }} TimedView */
 
 /** A step counts as a teleport if it is this many times as long as the steps before and after it. */
@@ -101,12 +103,19 @@ export class Blender {
     const usual = Math.max(isObject(before) ? this.#stepOf(before, from, field) / time.before : 0, isObject(after) ? this.#stepOf(to, after, field) / time.after : 0);
     if (isKnown && step > TELEPORT_FACTOR * usual) return from;
 
-    return mapParts(from, (part, key) => {
+    /** @param {any} part @param {string | number} key */
+    const blendPart = (part, key) => {
       const next = counterpart(from, key, to), name = isList ? field : String(key);
       if (part === next) return part;
       if (!isObject(part)) return this.shift(part, part, next, time.share, name);
       return this.blend(part, next, { before: counterpart(from, key, before), after: counterpart(from, key, after) }, time, name);
-    });
+    };
+    if (!isList || !Array.isArray(to)) return mapParts(from, blendPart);
+
+    // Most items of a long list neither change nor move.
+    const items = [...from], nextItems = thaw(to);
+    for (let i = 0; i < items.length; i++) if (items[i] !== nextItems[i]) items[i] = blendPart(items[i], i);
+    return items;
   }
 
   /** Sums the changes of an entity's own interpolated fields. @param {any} a @param {any} b @param {string} field */
@@ -126,5 +135,8 @@ export class Blender {
 
 /** @param {any} container @param {(part: any, key: string | number) => unknown} map */
 export function mapParts(container, map) {
-  return Array.isArray(container) ? container.map(map) : Object.fromEntries(Object.entries(container).map(([key, part]) => [key, map(part, key)]));
+  if (Array.isArray(container)) return thaw(container).map(map);
+  const mapped = { ...container };
+  for (const key of Object.keys(mapped)) mapped[key] = map(mapped[key], key);
+  return mapped;
 }

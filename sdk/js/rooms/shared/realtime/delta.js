@@ -3,6 +3,7 @@
 
 import { MAX_DEPTH, thaw } from "../json.js";
 import { malformed } from "./bytes.js";
+import { freeze } from "./freeze.js";
 /** @import { Reader, Writer } from "./bytes.js" */
 
 /** A delta's first varint. From TYPED on, it holds a number's difference, or a bit mask of a record's changed fields. */
@@ -24,7 +25,7 @@ const idOf = (item) => isObject(item) ? item.id : undefined;
 /** @param {unknown} a @param {unknown} b */
 const isSameItem = (a, b) => a === b || idOf(a) !== undefined && idOf(a) === idOf(b);
 
-/** The encoder takes values without undefined properties. The decoder's values are rounded, and share their unchanged parts. */
+/** The encoder takes values without undefined properties. The decoder's values are rounded, share their unchanged parts, and have frozen new parts. */
 export class DeltaCodec {
   #scales;
 
@@ -162,7 +163,7 @@ export class DeltaCodec {
   /** @param {Reader} reader @param {any} before @param {number | undefined} scale @param {number} depth @returns {unknown} */
   #read(reader, before, scale, depth) {
     const code = reader.uint();
-    if (code === JSON_TEXT) return reader.json();
+    if (code === JSON_TEXT) return freeze(reader.json());
     if (code === DOUBLE) return reader.double();
     if (before === undefined || depth > MAX_DEPTH) throw malformed();
     if (code === SAME) return before;
@@ -174,13 +175,13 @@ export class DeltaCodec {
     const keys = isFields(before) ? Object.keys(before) : undefined;
     if (!keys || keys.length > MAX_MASKED_FIELDS || typed >= 2 ** keys.length) throw malformed();
     const after = { ...before };
-    for (const [i, key] of keys.entries()) if (typed & 1 << i) after[key] = this.#read(reader, before[key], this.#scales.get(key), depth + 1);
-    return after;
+    for (let i = 0; i < keys.length; i++) if (typed & 1 << i) after[keys[i]] = this.#read(reader, before[keys[i]], this.#scales.get(keys[i]), depth + 1);
+    return Object.freeze(after);
   }
 
   /** @param {Reader} reader @param {object} before @param {number | undefined} listScale @param {number} depth */
   #readScript(reader, before, listScale, depth) {
-    const oldKeys = Array.isArray(before) ? undefined : Object.keys(before), olds = Array.isArray(before) ? before : Object.values(before);
+    const oldKeys = Array.isArray(before) ? undefined : Object.keys(before), olds = Array.isArray(before) ? thaw(before) : Object.values(before);
     /** @type {unknown[]} */
     const items = [];
     /** @type {string[]} */
@@ -200,7 +201,7 @@ export class DeltaCodec {
       if (key !== undefined) keys.push(key);
       items.push(this.#read(reader, old, key === undefined ? listScale : this.#scales.get(key), depth));
     }
-    return oldKeys ? Object.fromEntries(keys.map((key, i) => [key, items[i]])) : items;
+    return Object.freeze(oldKeys ? Object.fromEntries(keys.map((key, i) => [key, items[i]])) : items);
   }
 }
 
