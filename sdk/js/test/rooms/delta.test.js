@@ -19,6 +19,8 @@ const encode = (codec, before, after) => {
   return writer.bytes;
 };
 
+const isDeeplyFrozen = (value) => typeof value !== "object" || !value || Object.isFrozen(value) && Object.values(value).every(isDeeplyFrozen);
+
 /** Changes a value as a game might, and shares what it leaves alone. */
 function mutator(seed) {
   const random = seeded(seed), pick = (list) => list[Math.floor(random() * list.length)];
@@ -64,6 +66,7 @@ test("every frame that a client decodes is the room's view, whatever the network
           const frame = client.decode(bytes), { newest } = client;
           counts[frame ? "decoded" : "ignored"]++;
           if (frame) assert.equal(JSON.stringify(frame.view), JSON.stringify(codec.round(views[frame.header.tick])), `seed ${seed}, tick ${frame.header.tick}`);
+          assert.ok(isDeeplyFrozen(frame?.view), `seed ${seed}`);
           transmit(() => stream.acknowledge(newest), !how);
         }, !how);
       },
