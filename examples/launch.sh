@@ -16,6 +16,7 @@ background() {
 }
 
 # start_node [FLAG...] builds and starts 'trunkline dev'. It sets $trunkline to the process ID and $ports to the path of the ports file.
+# shellcheck disable=SC2120 # the flags are optional
 start_node() {
 	require go "Go 1.26"
 	require node "Node 20"
