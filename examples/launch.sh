@@ -18,8 +18,8 @@ background() {
 # start_node [FLAG...] builds and starts 'trunkline dev'. It sets $trunkline to the process ID and $ports to the path of the ports file.
 # shellcheck disable=SC2120 # the flags are optional
 start_node() {
-	require go "Go 1.26"
-	require node "Node 20"
+	require go "Go 1.27"
+	require node "Node 26"
 	echo "Building. The first build takes a few minutes."
 	go build -o bin/ ./cmd/trunkline
 

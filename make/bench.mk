@@ -19,18 +19,13 @@ bench-rooms-plain: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json
 bench-leaderboard: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## time one result on the leaderboard of examples/teams, with 50,000 players
 	node $(JS)/bench/leaderboard.js
 
-# Rivet and the arena need Node 22 or later, so an older Node gives way to the pinned one.
-DURABLE_NODE = $(shell node -e 'process.exit(+(parseInt(process.versions.node) < 22))' && echo node || echo $(RUNTIMES)/node)
-
 bench-arena: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare a real-time room with Colyseus: make bench-arena ARENA="--rooms 10 trunkline colyseus"
-	@command -v $(DURABLE_NODE) >/dev/null || $(MAKE) $(RUNTIMES)
-	$(DURABLE_NODE) $(JS)/bench/arena/main.js $(ARENA)
+	node $(JS)/bench/arena/main.js $(ARENA)
 
 # Rivet has fixed ports and telemetry, so the benchmark gets a network namespace with only loopback.
 bench-rooms-durable: build $(JS_TOOLS) $(JS)/bench/durable/node_modules/.package-lock.json ## compare durable calls with workerd and Rivet, and measure large rooms (needs root, installs PostgreSQL)
 	@$(INSTALL_POSTGRES)
-	@command -v $(DURABLE_NODE) >/dev/null || $(MAKE) $(RUNTIMES)
-	unshare --net sh -c 'ip link set lo up && exec "$$@"' - $(DURABLE_NODE) $(JS)/bench/durable/main.js $(DURABLE)
+	unshare --net sh -c 'ip link set lo up && exec "$$@"' - node $(JS)/bench/durable/main.js $(DURABLE)
 
 bench-docs: build-bench ## measure crowds, transports, requests, uploads, isolation and reconnect storms; needs an idle machine
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
@@ -72,5 +67,4 @@ bench-migration: build ## measure the slowest move during the tutorial's migrati
 	@$(WITH_BINARY) go test -tags e2e ./test/packages -v -run '^$$' -bench TutorialMigration -benchtime 1x
 
 bench-processes: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare the calls per second of one backend process and of two
-	@command -v $(DURABLE_NODE) >/dev/null || $(MAKE) $(RUNTIMES)
-	$(DURABLE_NODE) $(JS)/bench/processes.js
+	node $(JS)/bench/processes.js

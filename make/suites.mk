@@ -106,7 +106,7 @@ real: build npm $(JS_TOOLS) $(NOTEBOOKS) ## test with real proxies, clients and 
 s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs micromamba)
 	@$(REAL_TIME) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store
 
-runtimes: $(RUNTIMES) ## test fetched responses of the JavaScript backend on Bun, Deno and a newer Node (needs micromamba)
+runtimes: $(RUNTIMES) ## test fetched responses of the JavaScript backend on Bun and Deno (needs micromamba)
 	@$(LOGGED) env TRUNKLINE_RUNTIMES=$(RUNTIMES) node --test $(JS)/test/backend/codings.test.js
 
 postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer

@@ -16,7 +16,7 @@ MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
 KUBERNETES  := $(TOOLS)/kubernetes-1.34.3/bin
 MINIO       := $(TOOLS)/minio-2025.01.20.14.49.07/bin
 NOTEBOOKS   := $(TOOLS)/jupyterlab-4.6.4-streamlit-1.65.0/bin
-RUNTIMES    := $(TOOLS)/bun-1.3.11-deno-2.8.0-node-24.13.0/bin
+RUNTIMES    := $(TOOLS)/bun-1.3.11-deno-2.8.0/bin
 DOTNET      := $(TOOLS)/dotnet-8.0.408/lib/dotnet
 OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 JS_TOOLS    := $(JS)/node_modules/.package-lock.json
@@ -52,7 +52,7 @@ $(TOOLS)/dotnet-%/lib/dotnet:
 	micromamba create -qy -p $(TOOLS)/dotnet-$* -c conda-forge dotnet-sdk=$*
 
 $(RUNTIMES):
-	micromamba create -qy -p $(@D) -c conda-forge bun=1.3.11 deno=2.8.0 nodejs=24.13.0
+	micromamba create -qy -p $(@D) -c conda-forge bun=1.3.11 deno=2.8.0
 
 $(NOTEBOOKS):
 	micromamba create -qy -p $(@D) -c conda-forge jupyterlab=4.6.4 streamlit=1.65.0 jupyter_server=2.21.1 ipykernel=7.4.0 python=3.13

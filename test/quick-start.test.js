@@ -17,7 +17,6 @@ const ROOT = new URL("..", import.meta.url);
 const README = readFileSync(new URL("README.md", ROOT), "utf8");
 const DEV_APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736";
 const IS_WINDOWS = process.platform === "win32";
-const WebSocket = globalThis.WebSocket ?? createRequire(new URL("sdk/js/", ROOT))("ws"); // Node 20 has none
 
 /** @param {number} terminal as in the command's comment */
 function readmeCommand(terminal) {
@@ -72,7 +71,7 @@ class Chat {
 
   /** @param {string} room @param {string} nickname */
   constructor(room, nickname) {
-    this.room = connect({ nodes: "http://localhost:8080", app: DEV_APP, room, nickname, WebSocket });
+    this.room = connect({ nodes: "http://localhost:8080", app: DEV_APP, room, nickname });
     this.room.on("status", (status) => this.statuses.push(status));
     this.room.on("message", (message) => this.text = String(message));
   }
@@ -148,7 +147,7 @@ async function playAtStarter(t, command) {
   // Like the page, the players use the project's own SDK, and reach the node through Vite.
   const sdk = await import(pathToFileURL(createRequire(join(project, "package.json")).resolve("@trunkline/rooms/play")).href);
   const nodes = new URL("node", page).href;
-  const ann = await sdk.connect({ nodes, WebSocket }), bob = await sdk.connect({ nodes, WebSocket });
+  const ann = await sdk.connect({ nodes }), bob = await sdk.connect({ nodes });
   t.after(() => Promise.all([ann.close(), bob.close()]));
   const first = await ann.match.match(), second = await bob.match.match();
   assert.deepEqual([second.id, second.state.seat], [first.id, 1]);

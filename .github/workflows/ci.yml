@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts, and wait for processes that only an init collects. Chromium and the disks of simulated
     # nodes need more than Docker's 64 MB in /dev/shm.
-    container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
+    container: {image: "golang:1.27-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
@@ -31,8 +31,6 @@ jobs:
       - if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v7
         with: {name: "logs-${{ strategy.job-index }}", path: logs-*.tgz, overwrite: true, retention-days: 7}
-  node:
-    uses: ./.github/workflows/node.yml
   gate:
     needs: test
     runs-on: ubuntu-24.04
@@ -40,7 +38,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26"}
+        with: {go-version: "1.27"}
       - uses: actions/download-artifact@v8
         with: {pattern: logs-*, merge-multiple: true}
       - run: for logs in logs-*.tgz; do tar -xzf "$logs"; done

@@ -14,7 +14,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts, and wait for processes that only an init collects. Chromium and the disks of simulated
     # nodes need more than Docker's 64 MB in /dev/shm.
-    container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
+    container: {image: "golang:1.27-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6
@@ -23,5 +23,3 @@ jobs:
       - if: matrix.steps == 'weekly'
         run: apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq nftables
       - run: .ci/run test-nightly STEPS='${{ matrix.steps }}'
-  node:
-    uses: ./.github/workflows/node.yml

@@ -20,7 +20,7 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version-file: go.mod} # the oldest Go that it accepts
       - uses: actions/setup-node@v6
-        with: {node-version: 24}
+        with: {node-version: 26}
       - if: runner.os == 'macOS'
         run: for n in 2 3 4 5; do sudo ifconfig lo0 alias 127.0.0.$n; done
       # Each command is a step, because PowerShell goes on after a program has failed.

@@ -27,7 +27,7 @@ jobs:
         steps: [simulation, race-rest race-faults race-node, hundred-nodes runbooks older-releases compat,
           process-scenarios-1 process-scenarios-2, world-process-scenarios-1 world-process-scenarios-2, long-deployments, terraform-test, helm-test]
     runs-on: ubuntu-24.04
-    container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g}
+    container: {image: "golang:1.27-bookworm", options: --privileged --init --shm-size 4g}
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v6
@@ -46,9 +46,9 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-go@v6
-        with: {go-version: "~1.26.12", check-latest: true} # the runner's own Go may lack security fixes
+        with: {go-version: "~1.27.5", check-latest: true} # the runner's own Go may lack security fixes
       - uses: actions/setup-node@v6
-        with: {node-version: 24}
+        with: {node-version: 26}
       - run: make vulncheck RELEASE=1 VULNDB=latest
       - run: make release
       - uses: actions/upload-artifact@v7
@@ -87,7 +87,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
-        with: {node-version: 24}
+        with: {node-version: 26}
       - uses: actions/configure-pages@v6
         id: pages
       - run: make site-build
@@ -110,7 +110,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
-        with: {node-version: 24} # trusted publishing needs npm 11.5.1
+        with: {node-version: 26} # trusted publishing needs npm 11.5.1
       - uses: actions/download-artifact@v8
         with: {name: npm, path: dist/npm}
       - run: node deploy/npm/publish.js dist/npm

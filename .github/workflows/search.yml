@@ -12,7 +12,7 @@ jobs:
       matrix:
         steps: [fuzz, random-schedules, random-faults, random-scenarios, repeat, soak-messages, soak-faults, soak]
     runs-on: ubuntu-24.04
-    container: {image: "golang:1.26-bookworm", options: --privileged --init --shm-size 4g} # as in ci.yml
+    container: {image: "golang:1.27-bookworm", options: --privileged --init --shm-size 4g} # as in ci.yml
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v6

@@ -42,7 +42,7 @@ func (c *newCommand) Run(ctx context.Context, w *cli) error {
 		}
 	}
 
-	_, err := fmt.Fprintf(w.stdout, `Wrote a multiplayer game to %s. To play it, with Node 20.19 or later:
+	_, err := fmt.Fprintf(w.stdout, `Wrote a multiplayer game to %s. To play it, with Node 26 or later:
 
   cd %s
   %[3]s install

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"runtime"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/entrance"
@@ -102,10 +101,6 @@ func (s *Server) newRequestServer() *request.Server {
 // acknowledgements. When the node begins to drain, it sends HTTP/2 clients away. When ctx ends, it closes all connections and waits for
 // their goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
-	if s.httpTLS != nil && request.HasHTTP2Holes(runtime.Version()) {
-		s.deps.Log.Warn("this build's Go has security holes in its HTTP/2 server; build the node with Go 1.27.2 or later", "go", runtime.Version())
-	}
-
 	s.conns.Go(s.requests.Run)
 	s.conns.Go(func() { s.probes.run(ctx, s.deps.Load) })
 	s.conns.Go(func() { s.acks.run(ctx) })

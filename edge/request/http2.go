@@ -1,16 +1,10 @@
 package request
 
-//lint:file-ignore SA1019 Before Go 1.27, only the deprecated API runs the server of x/net, which has the security fixes.
-
 import (
 	"context"
-	"go/version"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
-
-	"golang.org/x/net/http2"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/network/hostroute"
@@ -18,16 +12,13 @@ import (
 
 const (
 	// streamWindow is how much of a body an HTTP/2 client may send ahead. The connection's window is much larger, so that an upload
-	// whose server does not read delays no other. http.HTTP2Config allows no window of that size, but http2.Server does.
+	// whose server does not read delays no other. HTTP2Config documents a limit of 4 MiB, but accepts it.
 	streamWindow = 1 << 20
 	maxStreams   = 250
 )
 
 // http2Server serves one HTTP/2 connection. Each connection has its own http.Server, because net/http sends GOAWAY only when a server
 // shuts down permanently, whereas a drain can be canceled.
-//
-// Up to Go 1.26, it runs the HTTP/2 code of x/net, whose version go.mod decides, instead of the copy in the standard library. From Go 1.27
-// on, x/net calls the standard library.
 type http2Server struct {
 	server  *http.Server       // has one connection
 	started sync.Once          // arranges, once, that the server shuts down when leaving ends
@@ -38,10 +29,10 @@ type http2Server struct {
 func newHTTP2Server(server *http.Server) *http2Server {
 	h := &http2Server{server: server}
 	h.leaving, h.goAway = context.WithCancel(context.Background())
-	_ = http2.ConfigureServer(server, &http2.Server{ // fails only for the cipher suites of a TLSConfig
+	server.HTTP2 = &http.HTTP2Config{
 		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 64 << 10,
-		MaxUploadBufferPerStream: streamWindow, MaxUploadBufferPerConnection: maxStreams * streamWindow,
-	})
+		MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: maxStreams * streamWindow,
+	}
 	return h
 }
 
@@ -98,11 +89,4 @@ func (c *Conn) isMisdirected(r *http.Request) bool {
 	isForwarded := r.Header["X-Forwarded-For"] != nil || r.Header["Forwarded"] != nil
 	isFromBrowser := r.Header["Sec-Fetch-Site"] != nil
 	return isFromBrowser && !isForwarded && hostroute.HostOf(r.Host) != hostroute.HostOf(c.tlsState.ServerName) && mayBeOtherSite(r.Host)
-}
-
-// HasHTTP2Holes reports whether a runtime.Version is Go 1.27 before 1.27.2, whose HTTP/2 code lets a client crash the node or exhaust it
-// (GO-2026-6603, GO-2026-6611 and GO-2026-6617). Go 1.26 has those holes until 1.26.9, but there the node runs the code of x/net.
-func HasHTTP2Holes(goVersion string) bool {
-	goVersion, _, _ = strings.Cut(goVersion, " ") // experiments may follow
-	return version.Lang(goVersion) == "go1.27" && version.Compare(goVersion, "go1.27.2") < 0
 }

@@ -1,11 +1,8 @@
 package request_test
 
 import (
-	"go/version"
 	"io"
 	"net/http"
-	"reflect"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -20,29 +17,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// Rule untrusted.14: No node serves HTTP/2 with known holes in silence.
-func TestHTTP2OfAnOldGoIsReplacedOrNamed(t *testing.T) {
-	for goVersion, want := range map[string]bool{
-		"go1.26.0": false, "go1.26.9": false, "go1.27rc1": true, "go1.27.1 X:boringcrypto": true, "go1.27.1-X:nodwarf5": true,
-		"go1.27.2": false, "go1.28.0": false, "devel go1.28-abc": false,
-	} {
-		if got := request.HasHTTP2Holes(goVersion); got != want {
-			t.Errorf("%s: got %v", goVersion, got)
-		}
-	}
-	w := newWebClient(t, 2, func(_ *Config, d *Deps, _ *fakeRouter) {
-		d.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_, _ = io.WriteString(w, reflect.Indirect(reflect.ValueOf(w)).Type().PkgPath())
-		})
-	})
-	r := w.newRequest("GET", nil)
-	r.URL.Path = "/status"
-	server := w.text(w.start(r)(200))
-	if version.Lang(runtime.Version()) == "go1.26" && server != "golang.org/x/net/http2" {
-		t.Errorf("package %s serves HTTP/2", server)
-	}
-}
 
 // net/http would replace a window that it does not accept by a small one.
 func TestHTTP2ConnectionHasAWindowForAllItsStreams(t *testing.T) {

@@ -1,13 +1,12 @@
 // Keeps some bots in the queue, so that you can play alone or with one friend. They are ordinary clients.
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Handle, connect } from "@trunkline/rooms/play";
-import WebSocket from "ws";
 import type { Match } from "./server/match.ts";
 import { HALF_LENGTH, REACH, TICK_MS, distance } from "./server/pitch.ts";
 import type { rooms } from "./server/rooms.ts";
 
 async function runBot(nickname: string) {
-  const game = await connect<typeof rooms>({ nodes: process.env.NODE_URL, nickname, WebSocket }), queue = game.queue();
+  const game = await connect<typeof rooms>({ nodes: process.env.NODE_URL, nickname }), queue = game.queue();
   for (await queue.joined; ; await sleep(2000)) {
     if (queue.state?.match) await play(game.match(queue.state.match), game.user);
     else if (!queue.state?.isWaiting) await queue.search(undefined).catch(console.error);

@@ -1,9 +1,8 @@
 // This script connects two guests, who trade a sword for a shield and try to join a guild. A page can make the same calls.
 import { connect, isRefusal } from "@trunkline/rooms/client";
-import WebSocket from "ws";
 import type { rooms } from "./rooms.ts";
 
-const options = { nodes: process.env.NODE_URL, WebSocket };
+const options = { nodes: process.env.NODE_URL };
 const ann = await connect<typeof rooms>(options);
 const bob = await connect<typeof rooms>(options);
 const hers = ann.bag(ann.user);

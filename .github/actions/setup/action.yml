@@ -8,7 +8,7 @@ runs:
   using: composite
   steps:
     - uses: actions/setup-node@v6
-      with: {node-version: 24}
+      with: {node-version: 26}
     - run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2 zstd # for micromamba and the cache
       shell: bash
     - uses: mamba-org/setup-micromamba@v3

@@ -126,7 +126,7 @@ export class Room {
   constructor(options) {
     checkOptions(options, CONNECT_OPTIONS);
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
-    if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
+    if (!WebSocket) throw new Error('WebSocket is missing: pass a constructor as the WebSocket option');
     if (!/^[\da-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
     this.#options = { ...options, app: options.app.toLowerCase(), nodes, WebSocket };

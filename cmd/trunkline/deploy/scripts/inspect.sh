@@ -1,19 +1,11 @@
 # shellcheck shell=bash disable=SC2016,SC2154
-# Describes a host without changing it, apart from apt's package lists.
+# Describes a host without changing it.
 
 # fact NAME COMMAND... prints the command's output in base64, and ignores its failure.
 fact() { echo "$1 $({ "${@:2}" 2>/dev/null || true; } | base64 -w 0)"; }
 
-has_node_20() { [ "$(node -p 'process.versions.node.split(".")[0]' 2>/dev/null || echo 0)" -ge 20 ]; }
-
 check_system() {
   [[ -x /usr/bin/apt-get && -d /run/systemd/system ]] || fail "the host needs Debian or Ubuntu with systemd"
-  if has_node_20; then return; fi
-
-  quietly apt-get update -q || fail "cannot update apt's package lists"
-  offered=$(apt-cache policy nodejs | sed -n 's/^ *Candidate: \([0-9]*:\)\?//p')
-  [ "${offered%%.*}" -ge 20 ] 2>/dev/null ||
-    fail "the game needs Node 20, but apt offers ${offered:-none}; use Debian 13 or Ubuntu 26.04, or install Node in /usr or /usr/local"
 }
 
 # Prints a line for each release: its name, its digest, whether it was ever published, and the state of its backend.

@@ -26,10 +26,28 @@ check_package() {
 
 install_package() { apt_install --reinstall "$work/trunkline.deb"; }
 
+nodejs_major=26
+
+has_nodejs() { [ "$(node -p 'parseInt(process.versions.node)' 2>/dev/null || echo 0)" -ge $nodejs_major ]; }
+
+# install_nodejs DIRECTORY installs the official build, because the distributions' packages are too old.
+install_nodejs() {
+  local url=https://nodejs.org/dist/latest-v$nodejs_major.x line archive
+  local advice="install Node $nodejs_major as $1/node yourself, or try again"
+  apt_install ca-certificates curl libatomic1
+  line=$(curl -fsSL --max-time 60 $url/SHASUMS256.txt | grep -e "-linux-$(dpkg --print-architecture | sed s/amd64/x64/)\.tar\.gz$") ||
+    fail "cannot find Node for this host at $url; $advice"
+  archive=${line##* }
+  curl -fsSL --max-time 600 --output "$work/$archive" "$url/$archive" || fail "cannot download $url/$archive; $advice"
+  (cd "$work" && sha256sum --check --quiet <<<"$line") || fail "$archive is corrupt; $advice"
+  tar --extract --to-stdout --file "$work/$archive" "${archive%.tar.gz}/bin/node" >"$1/node.new"
+  chmod 755 "$1/node.new"
+  mv "$1/node.new" "$1/node"
+}
+
 # prepare UNIT installs Node and the backend's unit, and creates the directories of the game.
 prepare() {
-  has_node_20 || apt_install nodejs
-  has_node_20 || fail "$(command -v node) is older than Node 20; remove or upgrade it"
+  has_nodejs || install_nodejs /usr/local/bin
   mkdir -p /opt/game/releases /etc/game
   if [ ! -e /opt/game/page ]; then
     mkdir -p /opt/game/empty

@@ -4,17 +4,18 @@
 import zlib from "node:zlib";
 /** @import { Transform } from "node:stream" */
 
-const { bun, deno, undici = "" } = process.versions;
+const { bun, deno } = process.versions;
 
 /** @param {string} version @param {string} first */
 const isAtLeast = (version, first) => version.localeCompare(first, "en", { numeric: true }) >= 0;
 
 /**
- * Maps each content coding that Node's `fetch` decodes to a function that creates its decoder. zstd came with version 7.11 of undici.
+ * Maps each content coding that Node's `fetch` decodes to a function that creates its decoder.
  * @type {Map<string, () => Transform>}
  */
-const DECODERS = new Map([["gzip", zlib.createGunzip], ["x-gzip", zlib.createGunzip], ["deflate", zlib.createInflate], ["br", zlib.createBrotliDecompress]]);
-if (isAtLeast(undici, "7.11")) DECODERS.set("zstd", Reflect.get(zlib, "createZstdDecompress"));
+const DECODERS = new Map(Object.entries({
+  "gzip": zlib.createGunzip, "x-gzip": zlib.createGunzip, "deflate": zlib.createInflate, "br": zlib.createBrotliDecompress, "zstd": zlib.createZstdDecompress,
+}));
 
 /**
  * Returns the functions that create the decoders for the Content-Encoding header, in the order in which Node's `fetch` applies them.

@@ -320,8 +320,8 @@ export class RoomSessions {
   }
 
   /**
-   * Calls the handler `message`. If that finishes synchronously, it returns undefined, because AsyncLocalStorage slows down each promise
-   * before Node 24. Otherwise it resolves with the CloseError that the handler has thrown or that `error` has asked for, if any.
+   * Calls the handler `message`. If that finishes synchronously, it returns undefined, which saves a promise for each message.
+   * Otherwise it resolves with the CloseError that the handler has thrown or that `error` has asked for, if any.
    * @param {SessionState} session @param {Buffer} message @param {number} [seq]
    * @returns {Promise<CloseError | undefined> | undefined}
    */

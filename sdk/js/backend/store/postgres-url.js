@@ -130,10 +130,8 @@ function secureContextFor(roots, { sslcert = defaultFile("postgresql.crt"), sslk
   }
 }
 
-/** Before 22.15, Node cannot read the system's CAs, and trusts its bundled ones and NODE_EXTRA_CA_CERTS. @returns {string[] | undefined} */
 function systemRoots() {
-  const { getCACertificates } = Object(tls);
-  return getCACertificates && [...new Set([...getCACertificates("default"), ...getCACertificates("system")])];
+  return [...new Set([...tls.getCACertificates("default"), ...tls.getCACertificates("system")])];
 }
 
 /** @param {string} name */

@@ -56,8 +56,8 @@ function cutConnected(failed, epoch) {
   return entry.startsWith(prefix) ? [...entry.slice(prefix.length).match(/.{16}/g) ?? []] : undefined;
 }
 
-/** Returns the checksum as Latin-1 text, which takes less time to allocate than a Buffer. `hash` needs Node 20.12. @param {Uint8Array} bytes */
-const checksum = (bytes) => crypto.hash?.("sha256", bytes, "binary") ?? crypto.createHash("sha256").update(bytes).digest("binary");
+/** Returns the checksum as Latin-1 text, which takes less time to allocate than a Buffer. @param {Uint8Array} bytes */
+const checksum = (bytes) => crypto.hash("sha256", bytes, "binary");
 
 /** @param {Alarm} alarm */
 const isValid = ({ time, retries }) => Number.isInteger(time) && time > 0 && time <= MAX_ALARM_TIME && retries === (retries & 255);

@@ -63,7 +63,7 @@ export class ClientSession {
     this.status = "connecting";
 
     let input = Buffer.alloc(0), start = HELLO.length;
-    socket.on("data", (chunk) => {
+    socket.on("data", (/** @type {Buffer} */ chunk) => {
       input = Buffer.concat([input, chunk]);
       while (this.#socket === socket && input.length >= start + 4) {
         const end = start + 4 + input.readUInt32BE(start);

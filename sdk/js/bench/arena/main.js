@@ -1,5 +1,4 @@
-// Plays one .io game with bots on a real-time room and on Colyseus, and then kills its backend. `make bench-arena` runs it. It needs Linux
-// and Node.js 22 or later.
+// Plays one .io game with bots on a real-time room and on Colyseus, and then kills its backend. `make bench-arena` runs it. It needs Linux.
 
 import { once } from "node:events";
 import { mkdirSync, readFileSync } from "node:fs";

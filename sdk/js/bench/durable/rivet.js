@@ -8,11 +8,9 @@ import { requireLoopbackOnly } from "./network.js";
 
 const ACTOR = fileURLToPath(new URL("rivet-actor.js", import.meta.url));
 const ENGINE = "http://127.0.0.1:6420";
-const MIN_NODE = 22;
 
 export function checkRivet() {
   requireLoopbackOnly("Rivet");
-  if (parseInt(process.versions.node) < MIN_NODE) throw new Error(`Rivet needs Node ${MIN_NODE} or later; use make bench-rooms, or omit it from --targets`);
 }
 
 /** @param {Processes} processes @param {{ items: number }} config @returns {Promise<Join>} */

@@ -25,7 +25,7 @@ export async function prepare(commit, directory) {
   if (!existsSync(join(directory, STARTER, "lobby.ts"))) unpack(LOBBY_COMMIT, directory, [STARTER]);
   const root = commit ? directory : ROOT, lobby = join(directory, "starter.mjs");
   await build({
-    entryPoints: [join(directory, STARTER, "rooms.ts")], outfile: lobby, bundle: true, platform: "node", format: "esm", target: "node20",
+    entryPoints: [join(directory, STARTER, "rooms.ts")], outfile: lobby, bundle: true, platform: "node", format: "esm", target: "node26",
     nodePaths: [join(ROOT, "sdk/js/node_modules")],
     plugins: [{
       name: "sdk",

@@ -15,10 +15,10 @@ const BODIES = {
 };
 const SCRIPT = fileURLToPath(new URL("../testdata/pass-fetch.js", import.meta.url));
 
-// `make runtimes` names a folder with Bun, Deno and a newer Node.
+// `make runtimes` names a folder with Bun and Deno.
 const folder = process.env.TRUNKLINE_RUNTIMES;
 const runtimes = folder
-  ? { "Bun": [`${folder}/bun`], "Deno": [`${folder}/deno`, "run", "--allow-net", "--allow-env"], "a newer Node": [`${folder}/node`] }
+  ? { "Bun": [`${folder}/bun`], "Deno": [`${folder}/deno`, "run", "--allow-net", "--allow-env"] }
   : { Node: [process.execPath] };
 
 function serve(request, response) {

@@ -404,7 +404,7 @@ test("WebTransport is avoided after two failures", async (t) => {
 
 test("the error for a missing WebSocket suggests a fix", () => {
   delete globalThis.WebSocket;
-  assert.throws(() => connect({ nodes: "http://one", app: APP, room: "lobby" }), /Node 22.*"ws"/);
+  assert.throws(() => connect({ nodes: "http://one", app: APP, room: "lobby" }), /WebSocket is missing: pass a constructor/);
 });
 
 test("failures are logged if there is no status listener", async (t) => {

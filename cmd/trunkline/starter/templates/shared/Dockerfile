@@ -7,7 +7,7 @@
 # STORE_DIR=/rooms and add -v game:/rooms. To export the matching web client for the node's --static flag:
 #
 #   docker build --target page --output dist/web .
-FROM node:24-trixie-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /game
 COPY . .
 RUN npm install --no-audit --no-fund
@@ -17,7 +17,7 @@ RUN mkdir /rooms
 FROM scratch AS page
 COPY --from=build /game/dist/web /
 
-FROM node:24-trixie-slim
+FROM node:26-trixie-slim
 COPY --from=build /game/package.json /game/dist/server /game/
 COPY --from=build --chown=node:node /rooms /rooms
 USER node

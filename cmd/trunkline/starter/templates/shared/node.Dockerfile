@@ -1,6 +1,6 @@
 # The Trunkline node, which holds the players' connections. The image contains no game code, so releasing the game does not replace it.
 # It needs a volume at /data, and the app secret in TRUNKLINE_DECLARE_APP_SECRET.
-FROM node:24-trixie-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /game
 COPY . .
 RUN npm install --no-audit --no-fund

@@ -63,7 +63,7 @@ export const PLACES = {
 
 /**
  * Holds the current Run across awaits. A call's arrow function is bound to its room, so `this` cannot tell the Run. A constructor and a
- * migration have no Run, and get `isDryRun` instead. A second storage would slow down every promise before Node 24.
+ * migration have no Run, and get `isDryRun` instead.
  * @type {AsyncLocalStorage<Run | boolean>}
  */
 const runs = new AsyncLocalStorage();

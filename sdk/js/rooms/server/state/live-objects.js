@@ -43,7 +43,7 @@ function listWithInspector() {
 
 /**
  * Node's permission model has no inspector. `v8.queryObjects` only formats the objects, so they are collected when it reads their tags.
- * One exception would end the listing, so it leaves out what throws on a prototype: custom formatters, and Node 20's DOMException.
+ * One exception would end the listing, so it leaves out custom formatters, which throw on a prototype.
  */
 function listWithoutInspector() {
   /** @type {Set<object>} */
@@ -54,15 +54,12 @@ function listWithoutInspector() {
   }
 
   const { customInspect } = inspect.defaultOptions;
-  const errorPrototype = Object.getPrototypeOf(DOMException.prototype);
   inspect.defaultOptions.customInspect = false;
-  Object.setPrototypeOf(DOMException.prototype, null);
   Object.defineProperty(Object.prototype, Symbol.toStringTag, { get, configurable: true });
   try {
     loadBuiltin("node:v8").queryObjects(Object, { format: "summary" });
   } finally {
     Reflect.deleteProperty(Object.prototype, Symbol.toStringTag);
-    Object.setPrototypeOf(DOMException.prototype, errorPrototype);
     inspect.defaultOptions.customInspect = customInspect;
   }
   return [...objects];

@@ -8,13 +8,13 @@ export type SeatOptions = {
 /** The seats of a room, as `seats` returns them. */
 export declare class Seats {
     /** How many users the room admits at a time. @readonly */
-    count: number;
+    readonly count: number;
     /** The key that was passed to `match` or `invite`, such as a game mode, or "". A client chooses it, so check it in `join`. @readonly */
-    key: string;
+    readonly key: string;
     /** Whether `match` never offers the room, because its ID is from `invite` or the game has chosen it. @readonly */
-    isPrivate: boolean;
+    readonly isPrivate: boolean;
     /** As in `SeatOptions`. @readonly */
-    otherRegionsAfter: number;
+    readonly otherRegionsAfter: number;
     /** @param {number} count @param {SeatOptions} [options] */
     constructor(count: number, options?: SeatOptions);
     /** Whether the room admits new players while it has a free seat. */

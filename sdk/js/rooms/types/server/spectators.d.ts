@@ -3,7 +3,7 @@ import type { Refusal } from "../shared/errors.js";
 /** A room's rule for spectators, as `spectators` returns it. */
 export declare class Spectators {
     /** @readonly */
-    check: () => unknown;
+    readonly check: () => unknown;
     /** @param {() => unknown} check */
     constructor(check: () => unknown);
 }

@@ -54,6 +54,4 @@ export declare class Blender {
     }, field?: string): any;
 }
 /** @param {any} container @param {(part: any, key: string | number) => unknown} map */
-export declare function mapParts(container: any, map: (part: any, key: string | number) => unknown): unknown[] | {
-    [k: string]: unknown;
-};
+export declare function mapParts(container: any, map: (part: any, key: string | number) => unknown): any;

@@ -1,5 +1,5 @@
 import type { Reader, Writer } from "./bytes.js";
-/** The encoder takes values without undefined properties. The decoder's values are rounded, and share their unchanged parts. */
+/** The encoder takes values without undefined properties. The decoder's values are rounded, share their unchanged parts, and have frozen new parts. */
 export declare class DeltaCodec {
     #private;
     /** @param {Record<string, number>} [decimals] by field name. A list passes its field's setting on to its numbers */

@@ -19,7 +19,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-node@v6
-        with: {node-version: 24}
+        with: {node-version: 26}
       - uses: actions/setup-go@v6
         with: {go-version: stable, cache: false}
       - uses: actions/cache@v5
@@ -39,7 +39,7 @@ jobs:
       - uses: actions/checkout@v6
         with: {ref: "${{ github.ref }}"}
       - uses: actions/setup-node@v6
-        with: {node-version: 24}
+        with: {node-version: 26}
       - uses: actions/setup-go@v6
         with: {go-version: stable, cache: false}
       - uses: actions/cache@v5
