@@ -61,6 +61,34 @@ test("a player whom the game refuses does not keep two others apart", async (t) 
   assert.deepEqual([novice.error.code, playersOf(ann, bob)], ["level-too-low", ["ann,bob", "ann,bob"]]);
 });
 
+for (const [how, questionFor] of Object.entries({
+  "renews a reservation": () => [],
+  "claims to be seated": (room) => [{ room, isSeated: true, patience: 25_000 }],
+  "resumes the search of an invented party": (room) => [{ room, party: ["nobody"] }],
+})) {
+  test(`a user who ${how} and never joins does not keep two others apart`, async (t) => {
+    const { cluster, search, seat } = open(t), ann = await seat("ann"), matchmaker = cluster.open("novice").game["table-match"]();
+    const timer = setInterval(() => matchmaker.find(questionFor(ann.room.id)), 200);
+    t.after(() => clearInterval(timer));
+    await pass(1000);
+    const bob = search("bob");
+    await pass(24_000);
+    assert.deepEqual(playersOf(ann, bob), ["ann,bob", "ann,bob"]);
+  });
+}
+
+test("a player who has cancelled earlier still gets a reservation in the same room", async (t) => {
+  const { cluster, search, seat } = open(t), ann = await seat("ann"), page = cluster.open("bob"), controller = new AbortController();
+  search("bob", { signal: controller.signal, onDial: (name) => name !== "table-match" && queueMicrotask(() => controller.abort()) });
+  await pass(20_000);
+  page.delay = 200;
+  const bob = search("bob", { page });
+  await pass(1000);
+  search("cat");
+  await pass(3000);
+  assert.deepEqual(playersOf(ann, bob), ["ann,bob", "ann,bob"]);
+});
+
 test("no game starts against a player who has lost the connection", async (t) => {
   const { search, seat } = open(t), ann = await seat("ann");
   ann.page.vanish();

@@ -182,7 +182,7 @@ export class Directory {
       return;
     }
 
-    const isAlone = listing.count + listing.expected <= size, better = isAlone && this.#bestFor(party);
+    const better = listing.hasOnly(party) && this.#bestFor(party);
     if (!better || !better.count) return;
     listing.heldUntil = now + MOVE_MS;
     this.#send(party, better);
@@ -253,13 +253,14 @@ export class Directory {
   }
 
   #sweep() {
-    const now = Date.now();
-    if (Math.abs(now - this.#sweptAt) < SWEEP_MS) return;
+    const now = Date.now(), elapsed = now - this.#sweptAt;
+    if (Math.abs(elapsed) < SWEEP_MS) return;
     this.#sweptAt = now;
     for (const [user, party] of this.#searchers) {
       if ((party.questions.get(user)?.until ?? 0) <= now) this.#remove(user, party);
     }
     for (const listing of this.#listings.values()) {
+      listing.chargeHolders(Math.max(elapsed, 0));
       if (!listing.isAlive(now)) this.#drop(listing.id);
     }
     for (const [user, { until }] of this.#invites) {

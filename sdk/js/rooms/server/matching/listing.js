@@ -13,6 +13,9 @@
 /** How often an open room repeats its report. That also keeps the matchmaker loaded, with the default `releaseAfter`. */
 export const REPORT_EVERY_MS = 20_000;
 export const LISTING_MS = 3 * REPORT_EVERY_MS;
+/** How long in all one user's reservations can keep other searches out of a room. It is well within a search's patience. */
+const MAX_HOLD_MS = 10_000;
+const MAX_HOLDERS = 1000;
 
 /**
  * Returns how many strangers a matched room admits now. Its last seat usually starts the game, so that seat waits for the disconnected
@@ -39,6 +42,8 @@ export class Listing {
   /** The searches that have been sent to the room. @type {Set<Party>} */
   parties = new Set();
   #seats;
+  /** How long each user has held seats without taking them, since the room last gained a player. @type {Map<string, number>} */
+  #heldFor = new Map();
 
   /** @param {string} id @param {string} region @param {number} seats @param {number} until */
   constructor(id, region, seats, until) {
@@ -50,14 +55,39 @@ export class Listing {
 
   /** @param {Report} report @param {number} until */
   update({ region, users, count = users.length, away = 0 }, until) {
+    if (count > this.count || this.#heldFor.size > MAX_HOLDERS) this.#heldFor.clear();
     Object.assign(this, { region, users, count, away, until, isNew: false, isPlaced: true });
   }
 
-  /** The number of users who have a reservation, and have not arrived. */
+  /** The number of users who have a reservation, and are neither in the room nor overdue. */
   get expected() {
     let expected = 0;
-    for (const party of this.parties) expected += party.users.filter((user) => !this.users.includes(user)).length;
+    for (const party of this.parties) if (!this.#isOverdue(party)) expected += this.#countMissing(party);
     return expected;
+  }
+
+  /** Charges the searches that hold seats for the time that has passed. @param {number} ms */
+  chargeHolders(ms) {
+    for (const party of this.parties) {
+      if (!this.#countMissing(party)) continue;
+      for (const user of party.questions.keys()) this.#heldFor.set(user, (this.#heldFor.get(user) ?? 0) + ms);
+    }
+  }
+
+  /** Reports whether a party would be alone in the room. @param {Party} party */
+  hasOnly(party) {
+    const overdue = this.#isOverdue(party) ? this.#countMissing(party) : 0;
+    return this.count + this.expected + overdue <= party.size;
+  }
+
+  /** @param {Party} party */
+  #countMissing(party) {
+    return party.users.filter((user) => !this.users.includes(user)).length;
+  }
+
+  /** @param {Party} party */
+  #isOverdue(party) {
+    return party.users.some((user) => (this.#heldFor.get(user) ?? 0) >= MAX_HOLD_MS);
   }
 
   /** The number of users, except those who have not confirmed their arrival, and so may have cancelled on their way in. */
@@ -67,9 +97,11 @@ export class Listing {
     return settled;
   }
 
-  /** Whether every seat is taken or reserved. */
+  /** Whether every seat is taken or reserved. Overdue users count, because their joins may be waiting in the room. */
   get isBooked() {
-    return this.count + this.expected >= this.#seats;
+    let booked = this.count;
+    for (const party of this.parties) booked += this.#countMissing(party);
+    return booked >= this.#seats;
   }
 
   get isWaitingForAbsent() {
