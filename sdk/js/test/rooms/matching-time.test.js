@@ -235,6 +235,34 @@ test("a party holds no seats until all of its members search", async (t) => {
   assert.deepEqual([playersOf(ann), bob.room.id], [["ann,dan,eve"], cat.room.id]);
 });
 
+for (const [how, stayFor] of Object.entries({ "has cancelled": 0, "has left the room": 2000 })) {
+  test(`a user whose party ${how} is alone in the next search`, async (t) => {
+    const { cluster, search, seat } = open(t, 6), { room } = await seat("dan"), party = ["ann", "bob"], controller = new AbortController();
+    let isOnTheWay = false;
+    const friends = party.map((user) => search(user, { party, signal: controller.signal, onDial: (name) => isOnTheWay ||= name !== "table-match" }));
+    await until(() => isOnTheWay);
+    if (stayFor) await pass(stayFor);
+    controller.abort();
+    for (const friend of friends) void friend.room?.close();
+    await pass(2000);
+    cluster.crash("table-match");
+
+    const ann = await seat("ann"), { seating } = cluster.load(`table:${room.id}`).data.host;
+    assert.deepEqual([ann.room.id, seating.partyOf("ann"), seating.partyOf("bob")], [room.id, ["ann"], ["bob"]]);
+  });
+}
+
+test("a party loses only the member who returns alone, and keeps one who returns by ID", async (t) => {
+  const { cluster, search, seat } = open(t, 6), party = ["ann", "bob", "cat"], [ann, bob] = party.map((user) => search(user, { party }));
+  await pass(2000);
+  const { id } = ann.room, { seating } = cluster.load(`table:${id}`).data.host;
+  for (const { room } of [ann, bob]) void room.close();
+  await pass(2000);
+  bob.page.game.table(id);
+  await seat("ann");
+  assert.deepEqual(party.map((user) => seating.partyOf(user)), [["ann"], ["bob", "cat"], ["bob", "cat"]]);
+});
+
 test("a new room learns of its party, although the matchmaker crashes before it opens", async (t) => {
   const { cluster, search, seat } = open(t, 3), party = ["bob", "cat"];
   await Promise.all([search("dan", { party: ["dan", "eve"] }), seat("eve", { party: ["dan", "eve"] })]); // stores the matchmaker

@@ -62,7 +62,9 @@ export class Directory {
   save() {
     this.#sweep();
     const listings = [...this.#listings.values()].filter(({ count }) => count > 0 && count < this.#seats);
-    return listings.map(({ id, region, users, count, away, until }) => ({ id, region, users, count, away, until, reserved: [], deadlines: [] }));
+    return listings.map(({ id, region, users, count, away, awaited, until }) => (
+      { id, region, users, count, away, ...awaited.length > 0 && { awaited }, until, reserved: [], deadlines: [] }
+    ));
   }
 
   /** @param {string} id @param {Report | undefined} report is missing if the room is closed or deleted */
@@ -113,6 +115,10 @@ export class Directory {
     else if (!party.isComplete) this.#awaitMembers(party, user);
     else if (!party.room || this.#isLockedOut(party)) this.#place(party);
     else if (party.users.every((member) => party.isSeated(member))) this.#settle(party);
+
+    // A user who now searches alone must leave an earlier party. A client without patience cannot wait for that.
+    const { listing } = party, isSettingOff = progress.patience > 0 && progress.room !== party.room;
+    if (isSettingOff && !party.isAnnounced && party.size === 1 && listing?.awaited.includes(user)) this.#introduce(party, listing);
 
     const { offer } = party;
     if (offer.room !== progress.room) question.isSeated = false; // the client will leave its room
@@ -191,8 +197,14 @@ export class Directory {
   /** @param {Party} party @param {Listing} listing */
   #send(party, listing) {
     party.sendTo(listing);
-    if (party.size === 1 || !listing.isPlaced) return; // a new room learns of its parties when it opens
+    if (party.size > 1 && listing.isPlaced) this.#introduce(party, listing); // a new room learns of its parties when it opens
+  }
+
+  /** Tells a room of a party, and withholds the offer until then. @param {Party} party @param {Listing} listing */
+  #introduce(party, listing) {
     party.isAnnouncing = true;
+    party.isAnnounced = true;
+    party.isFinal = false; // or its next question, which names no room, would start a new search
     this.#announce(listing.id, party.users).catch(() => party.unreachable.push(listing.id)).then(() => {
       if (party.room === listing.id) party.isAnnouncing = false;
     });

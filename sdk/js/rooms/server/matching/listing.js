@@ -7,6 +7,7 @@
  * @property {readonly string[]} users the latest arrivals
  * @property {number} [count] the number of users, if `users` may be incomplete
  * @property {number} [away] how many of them are disconnected
+ * @property {readonly string[]} [awaited] the latest members of the room's parties who are not in it
  * @property {string} [opener] the user who asks to open the room, which does not exist yet
  */
 
@@ -33,6 +34,8 @@ export class Listing {
   users = [];
   count = 0;
   away = 0;
+  /** @type {readonly string[]} */
+  awaited = [];
   /** Whether the ID may still open a room, because none has reported under it. */
   isNew = true;
   /** Whether a backend has had the room. A request to any other room would place it in the matchmaker's region. */
@@ -54,9 +57,9 @@ export class Listing {
   }
 
   /** @param {Report} report @param {number} until */
-  update({ region, users, count = users.length, away = 0 }, until) {
+  update({ region, users, count = users.length, away = 0, awaited = [] }, until) {
     if (count > this.count || this.#heldFor.size > MAX_HOLDERS) this.#heldFor.clear();
-    Object.assign(this, { region, users, count, away, until, isNew: false, isPlaced: true });
+    Object.assign(this, { region, users, count, away, awaited, until, isNew: false, isPlaced: true });
   }
 
   /** The number of users who have a reservation, and are neither in the room nor overdue. */

@@ -17,6 +17,8 @@ export class Party {
   isResumed = false;
   /** Whether the room has yet to learn of the party, whose members must wait for that. */
   isAnnouncing = false;
+  /** Whether the room has been told of the party, or is being told. */
+  isAnnounced = false;
   /** The rooms that could not be told of the party. @type {string[]} */
   unreachable = [];
 
@@ -70,5 +72,6 @@ export class Party {
     this.isFinal = false;
     this.isResumed = false;
     this.isAnnouncing = false;
+    this.isAnnounced = false;
   }
 }

@@ -122,18 +122,22 @@ export class Seating {
     const users = await request.json().catch(() => undefined);
     if (!Array.isArray(users)) return new Response("send a list of user IDs", { status: 400 });
     this.#addParty(users);
+    this.noteConnection();
     return new Response();
   }
 
-  /** Records a party in place of its members' earlier ones, and evicts those that have left or never came. @param {string[]} users */
+  /** Records a party, takes its members out of their earlier ones, and evicts those that have left or never came. @param {string[]} users */
   #addParty(users) {
     const { record } = this.#host, now = Date.now(), party = Object.freeze([...users]);
     const seated = new Set([...record.online, ...record.admitted ?? []]);
     const isCurrent = (/** @type {readonly string[]} */ other) => (
       other.some((user) => seated.has(user)) || now - (this.#announcedAt.get(other) ?? 0) < PARTY_ARRIVAL_MS
     );
-    const others = record.parties?.filter((other) => isCurrent(other) && !other.some((user) => party.includes(user))) ?? [];
-    record.parties = [...others, party];
+    const remainderOf = (/** @type {readonly string[]} */ other) => (
+      other.some((user) => party.includes(user)) ? Object.freeze(other.filter((user) => !party.includes(user))) : other
+    );
+    const others = record.parties?.filter(isCurrent).map(remainderOf) ?? [];
+    record.parties = [...others, party].filter(({ length }) => length > 1);
     this.#announcedAt.set(party, now);
   }
 
@@ -145,6 +149,7 @@ export class Seating {
     });
     if (!parties) throw new CloseError(REFUSED, "not-found");
 
+    record.parties = undefined; // those of an earlier attempt may have cancelled
     for (const party of parties) this.#addParty(party);
     record.region = region;
     record.phase = "present";
@@ -163,9 +168,10 @@ export class Seating {
 
   /** @returns {Status} */
   #describe() {
-    const { online, admitted, phase, region = "" } = this.#host.record, count = online.length;
+    const { online, admitted, phase, parties = [], region = "" } = this.#host.record, count = online.length;
     if (phase !== "present" || admitted) return [];
-    const report = { region, users: online.slice(-REPORTED_USERS), count, away: this.#countAway() };
+    const awaited = parties.flat().filter((user) => !online.includes(user)).slice(-REPORTED_USERS);
+    const report = { region, users: online.slice(-REPORTED_USERS), count, away: this.#countAway(), ...awaited.length > 0 && { awaited } };
     return count && freeSeats(this.#count, count, report.away) > 0 ? [report] : [null, report];
   }
 }
