@@ -15,6 +15,10 @@ export type Report = {
      */
     away?: number;
     /**
+     * the latest members of the room's parties who are not in it
+     */
+    awaited?: readonly string[];
+    /**
      * the user who asks to open the room, which does not exist yet
      */
     opener?: string;
@@ -26,6 +30,7 @@ export type Report = {
  * @property {readonly string[]} users the latest arrivals
  * @property {number} [count] the number of users, if `users` may be incomplete
  * @property {number} [away] how many of them are disconnected
+ * @property {readonly string[]} [awaited] the latest members of the room's parties who are not in it
  * @property {string} [opener] the user who asks to open the room, which does not exist yet
  */
 /** How often an open room repeats its report. That also keeps the matchmaker loaded, with the default `releaseAfter`. */
@@ -47,6 +52,8 @@ export declare class Listing {
     users: readonly string[];
     count: number;
     away: number;
+    /** @type {readonly string[]} */
+    awaited: readonly string[];
     /** Whether the ID may still open a room, because none has reported under it. */
     isNew: boolean;
     /** Whether a backend has had the room. A request to any other room would place it in the matchmaker's region. */
@@ -58,12 +65,16 @@ export declare class Listing {
     /** @param {string} id @param {string} region @param {number} seats @param {number} until */
     constructor(id: string, region: string, seats: number, until: number);
     /** @param {Report} report @param {number} until */
-    update({ region, users, count, away }: Report, until: number): void;
-    /** The number of users who have a reservation, and have not arrived. */
+    update({ region, users, count, away, awaited }: Report, until: number): void;
+    /** The number of users who have a reservation, and are neither in the room nor overdue. */
     get expected(): number;
+    /** Charges the searches that hold seats for the time that has passed. @param {number} ms */
+    chargeHolders(ms: number): void;
+    /** Reports whether a party would be alone in the room. @param {Party} party */
+    hasOnly(party: Party): boolean;
     /** The number of users, except those who have not confirmed their arrival, and so may have cancelled on their way in. */
     get settled(): number;
-    /** Whether every seat is taken or reserved. */
+    /** Whether every seat is taken or reserved. Overdue users count, because their joins may be waiting in the room. */
     get isBooked(): boolean;
     get isWaitingForAbsent(): boolean;
     /** Reports whether the room can be offered to this many users. @param {number} size @param {number} now */

@@ -24,6 +24,8 @@ export declare class Party {
     isResumed: boolean;
     /** Whether the room has yet to learn of the party, whose members must wait for that. */
     isAnnouncing: boolean;
+    /** Whether the room has been told of the party, or is being told. */
+    isAnnounced: boolean;
     /** The rooms that could not be told of the party. @type {string[]} */
     unreachable: string[];
     /** @param {string[]} users sorted @param {string} region @param {number} since */
