@@ -48,7 +48,7 @@ func (t *target) connectQUIC(ctx context.Context, protocol string) (*quic.Conn, 
 	cfg := t.tls.Clone()
 	cfg.NextProtos = []string{protocol}
 	conn, err := quic.DialAddr(ctx, t.clientAddr, cfg, &quic.Config{
-		EnableDatagrams: true, EnableStreamResetPartialDelivery: true, InitialPacketSize: quicsize.InitialPacket,
+		EnableDatagrams: true, EnableStreamResetPartialDelivery: true, RequireStreamCreditRelease: true, InitialPacketSize: quicsize.InitialPacket,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("QUIC handshake: %w", err)

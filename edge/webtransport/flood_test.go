@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // checkStreamLimit calls open until the node allows no more streams. The test fails if the node allows more than its limit
@@ -51,22 +53,37 @@ func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 	}
 }
 
-func TestFloodOfResetsIsStopped(t *testing.T) {
-	w := newTestPort(t, time.Minute)
-	_, first := w.openSession()
-	if _, err := first.Write([]byte("a")); err != nil {
-		t.Fatal(err)
-	}
-	w.checkStreamLimit(func(ctx context.Context) error {
-		s, err := w.conn.OpenStreamSync(ctx)
-		if err == nil {
-			s.CancelRead(0)
-			s.CancelWrite(0)
-		}
-		return err
-	})
-	_, _ = first.Write([]byte("b"))
-	if _, err := io.ReadFull(first, make([]byte, 2)); err != nil {
-		t.Errorf("the first stream got %v", err)
+// webtransport-go returns the credit of a reset stream, so it must keep nothing of that stream.
+func TestFloodOfResetsTakesNoMemory(t *testing.T) {
+	for name, header := range map[string][]byte{"no header": nil, "its session": {0x40, 0x41, 0}, "another session": {0x40, 0x41, 40}} {
+		t.Run(name, func(t *testing.T) {
+			w := newTestPort(t, time.Minute)
+			_, first := w.openSession()
+			if _, err := first.Write([]byte("a")); err != nil {
+				t.Fatal(err)
+			}
+
+			before := testenv.HeapInUse()
+			for range 1000 {
+				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+				s, err := w.conn.OpenStreamSync(ctx)
+				cancel()
+				if err != nil {
+					break // the stream limit has stopped the flood
+				}
+				_, _ = s.Write(header)
+				s.SetReliableBoundary()
+				s.CancelRead(0)
+				s.CancelWrite(0)
+			}
+			if took := testenv.HeapInUse() - before; took > 500<<10 {
+				t.Errorf("the node keeps %d KiB for one client", took>>10)
+			}
+
+			_, _ = first.Write([]byte("b"))
+			if _, err := io.ReadFull(first, make([]byte, 2)); err != nil {
+				t.Errorf("the first stream got %v", err)
+			}
+		})
 	}
 }

@@ -49,7 +49,7 @@ func newTestPort(t *testing.T, handshake time.Duration) *testPort {
 	socket := testnet.ListenUDP(t)
 	testenv.Serve(t, func(ctx context.Context) error { return port.Serve(ctx, socket) })
 	w.conn, err = quic.DialAddr(t.Context(), socket.LocalAddr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{ALPN}},
-		&quic.Config{EnableDatagrams: true, EnableStreamResetPartialDelivery: true})
+		&quic.Config{EnableDatagrams: true, EnableStreamResetPartialDelivery: true, RequireStreamCreditRelease: true})
 	if err != nil {
 		t.Fatal(err)
 	}
