@@ -10,12 +10,12 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// mirrorOfNodejs replaces the download site with the directory dist, and each build with a file that holds its architecture.
+// mirrorOfNodejs replaces the download site with the directory dist, and each build with a script that names its architecture.
 const mirrorOfNodejs = `
 	mkdir dist bin work; work=$PWD/work; echo old >bin/node
-	for arch in arm64 x64; do
+	for arch in arm64 s390x x64; do
 		name=node-v26.1.0-linux-$arch
-		mkdir -p $name/bin; echo $arch >$name/bin/node; tar -czf dist/$name.tar.gz $name; touch dist/$name.tar.xz
+		mkdir -p $name/bin; echo "test $arch != s390x" >$name/bin/node; tar -czf dist/$name.tar.gz $name; touch dist/$name.tar.xz
 	done
 	(cd dist; sha256sum node-* >SHASUMS256.txt)
 	apt_install() { :; }
@@ -30,8 +30,9 @@ const mirrorOfNodejs = `
 func TestNodejsIsReplacedOnlyByAnIntactBuildForTheHost(t *testing.T) {
 	testenv.NeedTools(t, "bash", "sha256sum", "tar")
 	for _, c := range []struct{ name, setup, node, message string }{
-		{"amd64", "architecture=amd64", "x64", ""},
-		{"arm64", "architecture=arm64", "arm64", ""},
+		{"amd64", "architecture=amd64", "test x64 != s390x", ""},
+		{"arm64", "architecture=arm64", "test arm64 != s390x", ""},
+		{"broken build", "architecture=s390x", "old", "does not run on this host"},
 		{"no build", "architecture=riscv64", "old", "cannot find Node for this host"},
 		{"no network", "architecture=amd64; rm dist/*", "old", "cannot find Node for this host"},
 		{"failed download", "architecture=amd64; rm dist/*.gz", "old", "cannot download"},

@@ -34,6 +34,7 @@ has_nodejs() { [ "$(node -p 'parseInt(process.versions.node)' 2>/dev/null || ech
 install_nodejs() {
   local url=https://nodejs.org/dist/latest-v$nodejs_major.x line archive
   local advice="install Node $nodejs_major as $1/node yourself, or try again"
+  echo "Installing Node $nodejs_major" >&2
   apt_install ca-certificates curl libatomic1
   line=$(curl -fsSL --max-time 60 $url/SHASUMS256.txt | grep -e "-linux-$(dpkg --print-architecture | sed s/amd64/x64/)\.tar\.gz$") ||
     fail "cannot find Node for this host at $url; $advice"
@@ -42,6 +43,7 @@ install_nodejs() {
   (cd "$work" && sha256sum --check --quiet <<<"$line") || fail "$archive is corrupt; $advice"
   tar --extract --to-stdout --file "$work/$archive" "${archive%.tar.gz}/bin/node" >"$1/node.new"
   chmod 755 "$1/node.new"
+  "$1/node.new" --version >/dev/null || fail "$archive does not run on this host; $advice"
   mv "$1/node.new" "$1/node"
 }
 
