@@ -27,7 +27,7 @@ export function gameWithSpectators(how, open) {
   const spectators = gameOf({
     ...how,
     scope: how.scope && `${how.scope} spectate`,
-    dial: (room) => (link) => new RealtimeConnection(link, (listener) => open(room, listener), {}),
+    dial: (room) => (link) => new RealtimeConnection(link, (listener) => open(room, listener), { isSpectator: true }),
   });
   const close = async () => void await Promise.all([players.close(), spectators.close()]);
   return withAnyName({ get user() { return players.user; }, close }, (kind) => Object.assign(players[kind], { spectate: spectators[kind] }));

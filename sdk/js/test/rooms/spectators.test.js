@@ -245,8 +245,10 @@ test("a real-time room's spectator gets frames for smooth, and sends no input", 
   assert.deepEqual([race.state, ann.state], [{ x: 6.1 }, { x: 6.1 }]);
 
   let shown;
-  for (let now = 0; now < 2000; now += 16) shown = frame(now);
+  for (let now = 0; now < 2000; now += 16) shown = frame(now, { push: true }); // a player's render loop
   assert.deepEqual(shown, { x: 6.1 });
+  await game.tick("race");
+  assert.deepEqual(ann.state, { x: 7.1 });
 });
 
 test("slow views of spectators run after the players' tick, and skip ticks instead of delaying them", async (t) => {

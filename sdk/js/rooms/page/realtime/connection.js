@@ -31,7 +31,10 @@ export class RealtimeConnection {
   #frames;
   #tickOfLastPacket = 0;
 
-  /** @param {Link} link @param {OpenSession} open @param {{ mayUpgrade?: boolean, isStepped?: boolean }} options `isStepped` makes each input a tick of its own, for tests */
+  /**
+   * @param {Link} link @param {OpenSession} open
+   * @param {{ mayUpgrade?: boolean, isStepped?: boolean, isSpectator?: boolean }} options `isStepped` makes each input a tick of its own, for tests
+   */
   constructor(link, open, options) {
     this.#link = link;
     this.#options = options;
@@ -100,7 +103,7 @@ export class RealtimeConnection {
 
   /** Sends the inputs of each tick that is due. A render loop calls it. @param {number} now @param {Record<string, unknown>} [held] */
   advance(now, held) {
-    if (!this.settings || !this.#maySend) return;
+    if (!this.settings || !this.#maySend || this.#options.isSpectator) return;
     const unknown = Object.keys(held ?? {}).find((name) => !this.isInput(name));
     if (unknown !== undefined) throw new TypeError(`the room has no input ${JSON.stringify(unknown)}`);
     const { valueless } = this.settings;

@@ -16,10 +16,14 @@ export declare class RealtimeConnection implements Connection {
     tick: number;
     /** The tick of the last picture, if `smooth` draws them. It can have a fraction. @type {number | undefined} */
     shownTick: number | undefined;
-    /** @param {Link} link @param {OpenSession} open @param {{ mayUpgrade?: boolean, isStepped?: boolean }} options `isStepped` makes each input a tick of its own, for tests */
+    /**
+     * @param {Link} link @param {OpenSession} open
+     * @param {{ mayUpgrade?: boolean, isStepped?: boolean, isSpectator?: boolean }} options `isStepped` makes each input a tick of its own, for tests
+     */
     constructor(link: Link, open: OpenSession, options: {
         mayUpgrade?: boolean;
         isStepped?: boolean;
+        isSpectator?: boolean;
     });
     /** @param {Link} link */
     static of(link: Link): RealtimeConnection | undefined;
