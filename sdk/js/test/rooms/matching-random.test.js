@@ -14,7 +14,7 @@ const ARRIVALS = 25, MAX_DELAY_MS = 60, MEET_MS = 3000;
 const NOTICE_MS = 3 * MAX_DELAY_MS + 5;
 
 /** Runs a crowd until all searches have ended, and returns its players and the games that have started. */
-async function play(seed, { count, partySizes = [1], crashes = 0 }) {
+async function play(seed, { count, partySizes = [1], crashes = 0, regions = [undefined] }) {
   const random = seeded(seed), pick = (list) => list[Math.floor(random() * list.length)], games = [], players = [];
   class Table extends Room {
     seats = seats(count);
@@ -31,7 +31,7 @@ async function play(seed, { count, partySizes = [1], crashes = 0 }) {
   const cluster = new Cluster({ table: Table }, () => 5 + random() * (MAX_DELAY_MS - 5));
 
   function arrive(user, party, fate) {
-    const page = cluster.open(user), controller = new AbortController(), player = { user, party, fate, arrivedAt: Date.now() };
+    const page = cluster.open(user, { region: regions[players.length % regions.length] }), controller = new AbortController(), player = { user, party, fate, arrivedAt: Date.now() };
     players.push(player);
     page.game.table.match({ party, signal: controller.signal }).then((room) => player.room = room, (error) => player.error = error);
     if (fate !== "cancels" && fate !== "vanishes") return;
@@ -86,9 +86,9 @@ forEachSeed("two players never wait for 3 s, whoever cancels, vanishes or is ref
   }
 });
 
-for (const crashes of [0, 0.2]) {
-  forEachSeed(`friends who stay land in one room${crashes ? ", although the matchmaker crashes" : ""}`, async (seed) => {
-    const players = await play(seed, { count: 4, partySizes: [1, 1, 2, 2, 3], crashes });
+for (const [crashes, regions] of [[0], [0.2], [0, ["fra", "fra", "syd", "iad", "syd"]]]) {
+  forEachSeed(`friends who stay land in one room${crashes ? ", although the matchmaker crashes" : ""}${regions ? ", from three regions" : ""}`, async (seed) => {
+    const players = await play(seed, { count: 4, partySizes: [1, 1, 2, 2, 3], crashes, regions });
     for (const { user, party, room, error, game } of players.filter(({ party }) => party.every((user) => user.startsWith("stays")))) {
       assert.ifError(error);
       assert.equal(room.id, players.find(({ user }) => user === party[0]).room?.id, `${user} has lost their party`);

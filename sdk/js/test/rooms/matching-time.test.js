@@ -225,6 +225,44 @@ test("players who start together in two regions meet, unless the class keeps the
   }
 });
 
+test("a full game's players meet, however two regions divide them", async (t) => {
+  const users = ["ann", "bob", "cat", "dan"], everyone = users.map(() => users.join());
+  for (const inSydney of [1, 2, 3]) {
+    for (const gap of [0, 100, 1000, 2500]) {
+      const { search } = open(t, 4), searches = [];
+      for (const [i, user] of users.entries()) {
+        searches.push(search(user, { region: i < inSydney ? "syd" : "fra" }));
+        await pass(gap);
+      }
+      await pass(12_000);
+      assert.deepEqual(playersOf(...searches), everyone, `${inSydney} in Sydney, ${gap} ms apart`);
+    }
+  }
+});
+
+test("a party and a stranger move to another region together", async (t) => {
+  const { search, seat } = open(t, 4), party = ["bob", "cat"], ann = await seat("ann", { region: "syd" });
+  const searches = [ann, search("bob", { party }), search("cat", { party }), search("dan")];
+  await pass(12_000);
+  assert.deepEqual(playersOf(...searches), Array(4).fill("ann,bob,cat,dan"));
+});
+
+test("players who have company stay in their region if they would not fill another's room", async (t) => {
+  const { search, seat } = open(t, 8), ann = await seat("ann", { region: "syd" }), bob = search("bob");
+  await pass(5000);
+  const cat = search("cat");
+  await pass(6000);
+  assert.deepEqual([bob.room.id === cat.room.id, bob.room.id === ann.room.id], [true, false]);
+});
+
+test("players who fill a room in their own region do not wait for another", async (t) => {
+  const { search, seat } = open(t, 3);
+  await seat("ann", { region: "syd" });
+  const searches = ["bob", "cat", "dan"].map((user) => search(user));
+  await pass(2000);
+  assert.deepEqual(playersOf(...searches), Array(3).fill("bob,cat,dan"));
+});
+
 test("a party holds no seats until all of its members search", async (t) => {
   const { search, seat } = open(t, 3), party = ["bob", "cat"], ann = await seat("ann"), bob = search("bob", { party });
   await pass(1000);

@@ -176,13 +176,15 @@ export class Directory {
     const listing = [...this.#listings.values()].find(isOwn) ?? this.#bestFor(party) ?? this.#add(this.#newID("m"), party.region, 0);
     if (listing.isNew) listing.until = Date.now() + OPENING_MS;
     this.#send(party, listing);
-    party.isFinal = party.size === 1 && (listing.settled > 1 || !this.#hasAlternative(party)); // saves a round trip
+    const hasCompany = listing.settled > 1 && !this.#mergeTargets(listing).length;
+    party.isFinal = party.size === 1 && (hasCompany || !this.#hasAlternative(party)); // saves a round trip
   }
 
   /** Ends a seated party's search, unless it is alone and another room has, or may soon have, company for it. @param {Party} party */
   #settle(party) {
     const { listing, size } = party, now = Date.now();
     const hasCompany = !listing || listing.settled > size;
+    if (listing && hasCompany && this.#mergeAcrossRegions(listing)) return;
     if (hasCompany || now - party.since >= party.patience || !this.#hasAlternative(party)) {
       party.isFinal = true;
       return;
@@ -192,6 +194,31 @@ export class Directory {
     if (!better || !better.count) return;
     listing.heldUntil = now + MOVE_MS;
     this.#send(party, better);
+  }
+
+  /**
+   * Keeps a room's searches open during the wait for other regions, and then moves them all if they fill a room there. Returns false if
+   * they should end where they are.
+   * @param {Listing} listing
+   */
+  #mergeAcrossRegions(listing) {
+    const now = Date.now(), parties = [...listing.parties], targets = this.#mergeTargets(listing);
+    if (parties.every(({ since }) => now - since < this.#otherRegionsAfter)) return targets.length > 0;
+
+    const target = targets.find(({ count, expected }) => count + expected + listing.searching === this.#seats);
+    if (!target) return false;
+    listing.heldUntil = now + MOVE_MS;
+    for (const party of parties) this.#send(party, target);
+    return true;
+  }
+
+  /** Returns the occupied rooms of other regions that all of a room's users can still move to. @param {Listing} listing */
+  #mergeTargets(listing) {
+    const now = Date.now(), parties = [...listing.parties], { searching } = listing;
+    if (searching < listing.count + listing.expected || parties.some(({ patience }) => patience <= this.#otherRegionsAfter)) return [];
+    return [...this.#listings.values()].filter((other) => (
+      other.region !== listing.region && other.count > 0 && other.fits(searching, now) && !parties.some((party) => party.skips(other.id))
+    ));
   }
 
   /** @param {Party} party @param {Listing} listing */
