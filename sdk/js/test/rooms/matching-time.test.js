@@ -77,6 +77,34 @@ for (const [how, questionFor] of Object.entries({
   });
 }
 
+test("a user who invents a party does not divide four others between two rooms", async (t) => {
+  const { cluster, search, seat } = open(t, 4), ann = await seat("ann"), matchmaker = cluster.open("novice").game["table-match"]();
+  const timer = setInterval(() => matchmaker.find([{ room: ann.room.id, party: ["nobody", "no-one"] }]), 200);
+  t.after(() => clearInterval(timer));
+  const searches = [ann];
+  for (const user of ["bob", "cat", "dan"]) {
+    searches.push(search(user));
+    await pass(3000);
+  }
+  await pass(3000);
+  assert.deepEqual(playersOf(...searches), Array(4).fill("ann,bob,cat,dan"));
+});
+
+test("a user cannot hold a room's seats for longer by joining and leaving", async (t) => {
+  const { cluster, search, seat } = open(t, 4), ann = await seat("ann"), { game } = cluster.open("eve"), matchmaker = game["table-match"]();
+  const timer = setInterval(() => matchmaker.find([{ room: ann.room.id, party: ["nobody", "no-one"] }]), 200);
+  t.after(() => clearInterval(timer));
+  let bob;
+  for (let i = 0; i < 30; i++) {
+    if (i === 1) bob = search("bob");
+    const room = game.table(ann.room.id);
+    await pass(300);
+    void room.close();
+    await pass(700);
+  }
+  assert.equal(bob.room.id, ann.room.id);
+});
+
 test("a player who has cancelled earlier still gets a reservation in the same room", async (t) => {
   const { cluster, search, seat } = open(t), ann = await seat("ann"), page = cluster.open("bob"), controller = new AbortController();
   search("bob", { signal: controller.signal, onDial: (name) => name !== "table-match" && queueMicrotask(() => controller.abort()) });

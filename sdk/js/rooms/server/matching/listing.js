@@ -16,6 +16,8 @@ export const REPORT_EVERY_MS = 20_000;
 export const LISTING_MS = 3 * REPORT_EVERY_MS;
 /** How long in all one user's reservations can keep other searches out of a room. It is well within a search's patience. */
 const MAX_HOLD_MS = 10_000;
+/** The limit if members of the user's party are not searching. They may be reconnecting to the matchmaker, or be invented. */
+const MAX_INCOMPLETE_HOLD_MS = 2000;
 const MAX_HOLDERS = 1000;
 
 /**
@@ -45,7 +47,7 @@ export class Listing {
   /** The searches that have been sent to the room. @type {Set<Party>} */
   parties = new Set();
   #seats;
-  /** How long each user has held seats without taking them, since the room last gained a player. @type {Map<string, number>} */
+  /** How long each user has held seats without taking them, since the room last gained another player. @type {Map<string, number>} */
   #heldFor = new Map();
 
   /** @param {string} id @param {string} region @param {number} seats @param {number} until */
@@ -58,7 +60,11 @@ export class Listing {
 
   /** @param {Report} report @param {number} until */
   update({ region, users, count = users.length, away = 0, awaited = [] }, until) {
-    if (count > this.count || this.#heldFor.size > MAX_HOLDERS) this.#heldFor.clear();
+    if (this.#heldFor.size > MAX_HOLDERS) this.#heldFor.clear();
+    if (count > this.count) {
+      const arrivals = users.filter((user) => !this.users.includes(user));
+      this.#heldFor = new Map([...this.#heldFor].filter(([user]) => arrivals.includes(user)));
+    }
     Object.assign(this, { region, users, count, away, awaited, until, isNew: false, isPlaced: true });
   }
 
@@ -97,7 +103,8 @@ export class Listing {
 
   /** @param {Party} party */
   #isOverdue(party) {
-    return party.users.some((user) => (this.#heldFor.get(user) ?? 0) >= MAX_HOLD_MS);
+    const limit = party.isComplete ? MAX_HOLD_MS : MAX_INCOMPLETE_HOLD_MS;
+    return party.users.some((user) => (this.#heldFor.get(user) ?? 0) >= limit);
   }
 
   /** The number of users, except those who have not confirmed their arrival, and so may have cancelled on their way in. */
