@@ -268,6 +268,15 @@ test("a full game's players meet, however two regions divide them", async (t) =>
   }
 });
 
+test("a player with a slow connection does not end a group's wait for another region", async (t) => {
+  const { cluster, search, seat } = open(t, 4), searches = [await seat("ann", { region: "syd" }), search("bob"), search("cat")];
+  await pass(2000);
+  const page = Object.assign(cluster.open("dan"), { delay: 250 });
+  searches.push(search("dan", { page }));
+  await pass(12_000);
+  assert.deepEqual(playersOf(...searches), Array(4).fill("ann,bob,cat,dan"));
+});
+
 test("a party and a stranger move to another region together", async (t) => {
   const { search, seat } = open(t, 4), party = ["bob", "cat"], ann = await seat("ann", { region: "syd" });
   const searches = [ann, search("bob", { party }), search("cat", { party }), search("dan")];

@@ -20,6 +20,9 @@ const OPENING_MS = 30_000;
 const MOVE_MS = 2000;
 const SWEEP_MS = 100;
 
+/** @param {Party[]} parties */
+const sizeOf = (parties) => parties.reduce((sum, { size }) => sum + size, 0);
+
 /** The open rooms and the running searches of one kind and key. It keeps nothing of past ones. */
 export class Directory {
   /** @type {Map<string, Listing>} */
@@ -202,10 +205,10 @@ export class Directory {
    * @param {Listing} listing
    */
   #mergeAcrossRegions(listing) {
-    const now = Date.now(), parties = [...listing.parties], targets = this.#mergeTargets(listing);
+    const now = Date.now(), parties = this.#groupIn(listing), targets = this.#mergeTargets(listing);
     if (parties.every(({ since }) => now - since < this.#otherRegionsAfter)) return targets.length > 0;
 
-    const target = targets.find(({ count, expected }) => count + expected + listing.searching === this.#seats);
+    const target = targets.find(({ count, expected }) => count + expected + sizeOf(parties) === this.#seats);
     if (!target) return false;
     listing.heldUntil = now + MOVE_MS;
     for (const party of parties) this.#send(party, target);
@@ -214,11 +217,22 @@ export class Directory {
 
   /** Returns the occupied rooms of other regions that all of a room's users can still move to. @param {Listing} listing */
   #mergeTargets(listing) {
-    const now = Date.now(), parties = [...listing.parties], { searching } = listing;
-    if (searching < listing.count + listing.expected || parties.some(({ patience }) => patience <= this.#otherRegionsAfter)) return [];
+    const now = Date.now(), parties = this.#groupIn(listing), size = sizeOf(parties);
+    if (!size) return [];
     return [...this.#listings.values()].filter((other) => (
-      other.region !== listing.region && other.count > 0 && other.fits(searching, now) && !parties.some((party) => party.skips(other.id))
+      other.region !== listing.region && other.count > 0 && other.fits(size, now) && !parties.some((party) => party.skips(other.id))
     ));
+  }
+
+  /**
+   * Returns a room's searches that can still move, or none if any user in the room must stay. A user on the way does not prevent a move,
+   * because every client's first question lacks patience.
+   * @param {Listing} listing
+   */
+  #groupIn(listing) {
+    const parties = [...listing.parties].filter(({ isFinal, isComplete, patience }) => !isFinal && isComplete && patience > this.#otherRegionsAfter);
+    const present = parties.flatMap(({ users }) => users).filter((user) => listing.users.includes(user));
+    return present.length < listing.count ? [] : parties;
   }
 
   /** @param {Party} party @param {Listing} listing */

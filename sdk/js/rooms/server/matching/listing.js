@@ -75,13 +75,6 @@ export class Listing {
     return expected;
   }
 
-  /** The number of users who were sent to the room, and whose `match` has not resolved. */
-  get searching() {
-    let searching = 0;
-    for (const party of this.parties) if (!party.isFinal && party.isComplete) searching += party.size;
-    return searching;
-  }
-
   /** Charges the searches that hold seats for the time that has passed. @param {number} ms */
   chargeHolders(ms) {
     for (const party of this.parties) {

@@ -68,8 +68,6 @@ export declare class Listing {
     update({ region, users, count, away, awaited }: Report, until: number): void;
     /** The number of users who have a reservation, and are neither in the room nor overdue. */
     get expected(): number;
-    /** The number of users who were sent to the room, and whose `match` has not resolved. */
-    get searching(): number;
     /** Charges the searches that hold seats for the time that has passed. @param {number} ms */
     chargeHolders(ms: number): void;
     /** Reports whether a party would be alone in the room. @param {Party} party */
