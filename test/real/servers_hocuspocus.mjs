@@ -4,8 +4,8 @@ import { Server } from "@hocuspocus/server";
 const { httpServer } = new Server({
   async onAuthenticate({ token, documentName, requestHeaders }) {
     if (token !== "own") throw new Error("wrong token");
-    if (documentName !== decodeURIComponent(requestHeaders["trunkline-room"])) throw new Error("wrong room");
+    if (documentName !== decodeURIComponent(requestHeaders.get("trunkline-room"))) throw new Error("wrong room");
   },
 });
-// Server.listen ignores the option `address` in version 3.4.4, and would listen on all interfaces.
+// It listens itself, because the test needs one address.
 httpServer.listen(Number(process.env.PORT), process.env.HOST, () => console.log("listening"));
