@@ -336,7 +336,7 @@ func (s *upstream) get(ctx context.Context, u *url.URL, header http.Header) (int
 func (s *upstream) getWithQuery(ctx context.Context, u *url.URL, header http.Header) (int, error) {
 	target := new(*u)
 	target.Scheme = strings.Replace(u.Scheme, "ws", "http", 1)
-	response, err := s.transport.RoundTrip((&http.Request{Method: http.MethodGet, URL: target, Header: header}).WithContext(ctx))
+	response, err := probeTransport.RoundTrip((&http.Request{Method: http.MethodGet, URL: target, Header: header}).WithContext(ctx))
 	if err != nil {
 		return 0, err
 	}

@@ -40,7 +40,6 @@ func checkReadyPath(path string) error {
 // awaitReadyPath repeats a GET of path with growing pauses, and returns nil once server answers with a status from 200 to 399, as a probe
 // of Kubernetes requires. If ctx ends first, the error describes the last answer, as the end of a sentence about the request.
 func awaitReadyPath(ctx context.Context, server *upstream, path, room string) error {
-	defer server.transport.CloseIdleConnections()
 	scheme, _, _ := strings.Cut(server.url, ":")
 	u, err := roomURL(strings.ToLower(scheme)+"://"+server.host+path, room)
 	if err != nil {

@@ -18,7 +18,7 @@ type upstream struct {
 	host      string          // of url, with its port if it has one
 	health    *serverHealth   // whether it is down
 	hang      *hangWatch      // whether it has stopped answering
-	transport *http.Transport // for requests and probes; WebSockets do not use it
+	transport *http.Transport // for requests; WebSockets and probes do not use it
 	mismatch  mismatchSearch  // whether it speaks another protocol
 	warmUp    warmUp          // whether its 503 means that it is still loading
 
