@@ -43,16 +43,16 @@ func failIfCanceled(conn *sql.Conn, statement func() error) error {
 	return err
 }
 
-// noticeCallbackOf returns the settable field Conn().PgConn().config.OnNotice of a connection of pgx. Each has a config of its own.
+// noticeCallbackOf returns the settable field Conn().PgConn().runtime.OnNotice of a connection of pgx. Each has a runtime of its own.
 func noticeCallbackOf(conn *sql.Conn) (callback reflect.Value, found bool) {
 	_ = conn.Raw(func(driverConn any) error {
 		pgConn := resultOf(reflect.ValueOf(driverConn).MethodByName("Conn"))
 		if pgConn.IsValid() {
 			pgConn = resultOf(pgConn.MethodByName("PgConn"))
 		}
-		config := fieldOf(pgConn, "config")
-		if config.Kind() == reflect.Pointer {
-			callback = fieldOf(reflect.NewAt(config.Type().Elem(), config.UnsafePointer()), "OnNotice")
+		runtime := fieldOf(pgConn, "runtime")
+		if runtime.Kind() == reflect.Pointer {
+			callback = fieldOf(reflect.NewAt(runtime.Type().Elem(), runtime.UnsafePointer()), "OnNotice")
 		}
 		return nil
 	})
