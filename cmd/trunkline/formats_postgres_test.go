@@ -33,6 +33,7 @@ func TestPostgresRoomsOfEveryReleaseContinue(t *testing.T) {
 				n := startReleased(t, f, f.Path("data"))
 				for _, app := range []string{"go-postgres", "js-postgres"} {
 					start(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: formats.Secret(app), Store: url})
+					n.adoptClaimedStore(t, release, app)
 					n.checkStoredApp(t, release, app, url)
 				}
 			})

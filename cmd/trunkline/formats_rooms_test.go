@@ -88,11 +88,11 @@ func TestStoredRoomsOfEveryReleaseContinue(t *testing.T) {
 	}
 }
 
-// adoptClaimedStore follows an upgrade step. In the store "go" of 0.8.0, a killed backend has left a claim from before the recovery,
+// adoptClaimedStore follows an upgrade step. In two stores of 0.8.0, a killed backend has left a claim from before the recovery,
 // which looks like another cluster's running backend.
 func (n releasedNode) adoptClaimedStore(t *testing.T, release formats.Release, app string) {
 	t.Helper()
-	if release.Minor != 8 || app != "go" {
+	if release.Minor != 8 || app != "go" && app != "js-postgres" {
 		return
 	}
 	id := wire.AppIDOf(formats.Secret(app)).String()
