@@ -3,6 +3,7 @@ package apps
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"testing"
@@ -72,7 +73,11 @@ func TestPlaceholderIsAWeakSecret(t *testing.T) {
 func TestCheckingANewAppVisitsNoOtherApp(t *testing.T) {
 	allocations := func(apps int) float64 {
 		p := withApps(t, apps)
-		return testing.AllocsPerRun(100, func() { _ = checkNewApp(p, "new") })
+		least := math.Inf(1) // under the race detector, sync.Pool drops items at random
+		for range 100 {
+			least = min(least, testing.AllocsPerRun(1, func() { _ = checkNewApp(p, "new") }))
+		}
+		return least
 	}
 	if few, many := allocations(1), allocations(1000); many > few {
 		t.Errorf("%v allocations beside 1,000 apps, and %v beside one", many, few)
