@@ -7,7 +7,7 @@ import { unchecked } from "./unchecked.js";
 const inBrowsers = ["console/**", "sdk/js/client/**", "sdk/js/rooms/page/**"];
 
 export default [
-  { ignores: [".build", ".tools", "dist", "site/.vitepress/.temp", "sdk/js/*/codec.js", ...unchecked] },
+  { ignores: [".build", ".tools", "dist", "examples/teams/public/page.js", "site/.vitepress/.temp", "sdk/js/*/codec.js", ...unchecked] },
   js.configs.recommended,
   { ignores: inBrowsers, languageOptions: { globals: globals.nodeBuiltin } },
   { files: [...inBrowsers, "examples/**", "test/**"].map((folder) => folder + "/*.{js,mjs}"), languageOptions: { globals: globals.browser } },
