@@ -28,14 +28,12 @@ func (r releases) variant(statement string) string {
 	r.game.t.Helper()
 	r.game.run("mv dist ../second; cp -r ../first dist; echo '<!-- a variant -->' >>dist/web/index.html")
 	code := r.game.read("dist/server/main.js")
-	const load = "load: (room) => whileLoading(" // the handler of every typed room
-	if strings.Count(code, load) != 1 {
-		r.game.t.Fatalf("the build must have %q once", load)
+	load := regexp.MustCompile(`load\(room\) \{\s*try \{\s*whileLoading\(`) // the handler of every typed room
+	if len(load.FindAllString(code, -1)) != 1 {
+		r.game.t.Fatalf("the build must match %q once", load)
 	}
 	before := `if (room.name.startsWith("arena:")) { const { saved } = room; ` + statement + "; }"
-	code = regexp.MustCompile(regexp.QuoteMeta(load)+`.*\)`).ReplaceAllStringFunc(code, func(handler string) string {
-		return fmt.Sprintf("async load(room) { %s return (%s)(room); }", before, strings.TrimPrefix(handler, "load: "))
-	})
+	code = load.ReplaceAllLiteralString(code, fmt.Sprintf("async load(room) { %s try { whileLoading(", before))
 	r.game.write("dist/server/main.js", code)
 	return fmt.Sprintf("trap 'rm -r dist; mv ../second dist' EXIT\n%s", withFlags(r.commands, "--watch 1s"))
 }
