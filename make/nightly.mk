@@ -46,7 +46,7 @@ race-rest: build-race npm $(JS_TOOLS) $(MINIO)
 	@$(LOGGED) $(WITH_MINIO) $(RACE_TEST) $(filter-out . ./test/% $(RACE_PACKAGES),$(call packages_of,./...)) ./test/faultnet ./test/compat/legacy...
 
 race-faults:
-	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
+	@$(LOGGED) $(RACE_BUILD) $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
 
 # The tests in fake time have their nodes inside the test program, so that needs the detector too. The other nodes would inherit
 # RACE_ENV, which costs the memory that some tests measure.

@@ -39,18 +39,20 @@ plain: ## test the client connections with a goroutine each, as on macOS and Win
 RACE_PACKAGES = ./sdk ./sdk/internal/nearer ./cmd/trunkline/reclaim $(filter-out ./cluster,$(call packages_of,./edge/... ./cluster/... ./server/... ./agent/... ./internal/... ./tunnel))
 # The arithmetic of TLS handshakes shares no memory, and is many times slower with race instrumentation.
 RACE := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
+# Those packages would use size-specialized allocators, which hide reused memory from the detector, so that it reports false races.
+RACE_BUILD := env CGO_ENABLED=1 GOEXPERIMENT=nosizespecializedmalloc
 # Fewer garbage collections and page faults save about a quarter of the processor time under the race detector.
 RACE_ENV := GOGC=400 GORACE=clear_shadow_mmap_threshold=33554432
 
 build-race:
-	CGO_ENABLED=1 go build $(RACE) -o $(BUILD)/race/ ./cmd/trunkline
+	$(RACE_BUILD) go build $(RACE) -o $(BUILD)/race/ ./cmd/trunkline
 
 compile-race:
-	CGO_ENABLED=1 go list $(RACE) -tags e2e -test -export $(RACE_PACKAGES) >/dev/null
+	$(RACE_BUILD) go list $(RACE) -tags e2e -test -export $(RACE_PACKAGES) >/dev/null
 
 # With more than one processor, Go's race detector crashes when two goroutines of a synctest bubble receive from due timers at
 # once (https://go.dev/issue/78156). Drop -cpu when Go has fixed that.
-RACE_TEST = env CGO_ENABLED=1 $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
+RACE_TEST = $(RACE_BUILD) $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'env CGO_ENABLED=0 GOEXPERIMENT= $(RACE_ENV)'
 
 # These are the files with the tag e2e in the packages that are no suite. The skipped tests have other targets, the last four race-rest.
 VOLUME_FILES = $(shell grep -rlE --include='*_test.go' --exclude-dir=node_modules '^//go:build .*e2e' $(filter-out test/,$(wildcard */)) \
