@@ -36,7 +36,11 @@ func newTransport() *http.Transport {
 
 // probeTransport reuses no connection. A WebSocket server may reject a probe and never read that connection again, so that a client's
 // request would hang on it.
-var probeTransport = &http.Transport{DialContext: dialHTTP, TLSHandshakeTimeout: serverTimeout, DisableCompression: true, DisableKeepAlives: true}
+var probeTransport = func() *http.Transport {
+	transport := newTransport()
+	transport.DisableKeepAlives = true
+	return transport
+}()
 
 // httpConn is an HTTP connection to the server. It has a context that ends when it is closed, and a flag that says whether the server may
 // have read a request. It hides most write errors, so that the transport still reads an early response.
