@@ -12,7 +12,7 @@ import (
 
 const (
 	// streamWindow is how much of a body an HTTP/2 client may send ahead. The connection's window is much larger, so that an upload
-	// whose server does not read delays no other. HTTP2Config documents a limit of 4 MiB, but accepts it.
+	// whose server does not read delays no other. HTTP2Config accepts a window above its documented 4 MiB.
 	streamWindow = 1 << 20
 	maxStreams   = 250
 )
