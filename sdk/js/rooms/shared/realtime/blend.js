@@ -98,16 +98,16 @@ export class Blender {
    */
   blend(from, to, { before, after }, time, field = "") {
     if (from === to || !isObject(from) || !isObject(to)) return from;
-    const isList = Array.isArray(from), step = this.#stepOf(from, to, field);
-    const isKnown = isObject(before) || isObject(after);
-    const usual = Math.max(isObject(before) ? this.#stepOf(before, from, field) / time.before : 0, isObject(after) ? this.#stepOf(to, after, field) / time.after : 0);
-    if (isKnown && step > TELEPORT_FACTOR * usual) return from;
+    if (this.#isTeleport(from, to, before, after, time, field)) return from;
 
+    const isList = Array.isArray(from);
     /** @param {any} part @param {string | number} key */
     const blendPart = (part, key) => {
+      const isNumber = typeof part === "number";
+      if (!isNumber && !isObject(part)) return part;
       const next = counterpart(from, key, to), name = isList ? field : String(key);
       if (part === next) return part;
-      if (!isObject(part)) return this.shift(part, part, next, time.share, name);
+      if (isNumber) return typeof next === "number" ? part + this.#change(part, next, name) * time.share : part;
       return this.blend(part, next, { before: counterpart(from, key, before), after: counterpart(from, key, after) }, time, name);
     };
     if (!isList || !Array.isArray(to)) return mapParts(from, blendPart);
@@ -118,11 +118,25 @@ export class Blender {
     return items;
   }
 
+  /**
+   * Reports whether an entity's step is much longer than each neighboring step that is known.
+   * @param {any} from @param {any} to @param {any} before @param {any} after @param {{ before: number, after: number }} time @param {string} field
+   */
+  #isTeleport(from, to, before, after, time, field) {
+    const step = this.#stepOf(from, to, field);
+    if (!step || !isObject(before) && !isObject(after)) return false;
+    if (isObject(before) && step <= TELEPORT_FACTOR * (this.#stepOf(before, from, field) / time.before)) return false;
+    return !isObject(after) || step > TELEPORT_FACTOR * (this.#stepOf(to, after, field) / time.after);
+  }
+
   /** Sums the changes of an entity's own interpolated fields. @param {any} a @param {any} b @param {string} field */
   #stepOf(a, b, field) {
     const keys = !Array.isArray(a) ? this.#linear : this.#linear.includes(field) ? a.keys() : [];
     let sum = 0;
-    for (const key of keys) if (typeof a[key] === "number" && typeof b[key] === "number") sum += Math.abs(b[key] - a[key]);
+    for (const key of keys) {
+      const from = a[key], to = b[key];
+      if (typeof from === "number" && typeof to === "number") sum += Math.abs(to - from);
+    }
     return sum;
   }
 
