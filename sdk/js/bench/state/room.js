@@ -111,6 +111,7 @@ export class FakeRoom {
 
   post() {}
   checkPosts() {}
+  wakeAfterCrash() {}
   storeWhen() {}
   skipCommitWhen() {}
 }

@@ -57,14 +57,14 @@ const callAndCommit = (workload) => async (sdk) => {
   return timed(() => change().then(() => room.commit()));
 };
 
-/** @type {Row["prepare"]} */
-async function tick(sdk) {
-  const room = sdk.openRealtime(workloads.shooter);
+/** The workload's first tick must move entity 20 to x = 1. @param {Workload} workload @returns {Row["prepare"]} */
+const tick = (workload) => async (sdk) => {
+  const room = sdk.openRealtime(workload);
   await room.join("ann");
   await room.tick();
   if (!String(await room.commit()).includes('{"id":20,"x":1,')) throw new Error("the tick did not run");
   return timed(() => room.tick().then(() => room.skipCommit()));
-}
+};
 
 /** Fills the release's lobby, in which one player after another then goes offline or comes back. @type {Row["prepare"]} */
 async function lobby(sdk) {
@@ -133,7 +133,8 @@ export const ROWS = [
   { name: "map", title: "`map` on 10,000 items", unit: "ms", prepare: callAndCommit(workloads.map) },
   { name: "scan", title: "a scan of 10,000 items", unit: "ms", prepare: callAndCommit(workloads.scan) },
   { name: "alias", title: "one of 10,000 items in a second place", unit: "ms", prepare: callAndCommit(workloads.alias) },
-  { name: "tick", title: "a tick that moves 500 entities and adds 20", unit: "ms", isRealtime: true, prepare: tick },
+  { name: "tick", title: "a tick that moves 500 entities and adds 20", unit: "ms", isRealtime: true, prepare: tick(workloads.shooter) },
+  { name: "world", title: "a tick that moves 2,000 entities with nested parts", unit: "ms", isRealtime: true, prepare: tick(workloads.world) },
   { name: "lobby", title: `a change in the starter's lobby with ${PLAYERS} players`, unit: "ms", prepare: lobby },
   { name: "load", title: "load a 10 MB room and commit one call", unit: "ms", prepare: load },
   { name: "memory", title: "memory of that room", unit: "MB", prepare: memory },

@@ -125,6 +125,16 @@ export const shooter = workload({
   },
 });
 
+export const world = workload({
+  state: () => ({ mobs: listOf(2000, (id) => ({ id, x: 0, y: id, health: 100, bag: { gold: id, items: ["sword", "key"] } })) }),
+  change({ mobs }, i) {
+    for (const mob of mobs) {
+      mob.x = i + 1;
+      mob.y += 0.25;
+    }
+  },
+});
+
 /** Returns a small room whose objects have shapes of their own. @param {number} shape */
 export const shaped = (shape) => workload({
   state: () => ({ list: [{ [`a${shape}`]: 1, b: 2 }], [`c${shape}`]: 0 }),
