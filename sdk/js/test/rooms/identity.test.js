@@ -75,6 +75,18 @@ test("a write through a kept object reaches the state, even after a call has rep
   assert.deepEqual(room.state.held, { id: 1, x: 1 });
 });
 
+// A tick may create a body before it fails.
+test("an entity keeps its object if the first tick that sees it fails", async () => {
+  for (const fail of FAILURES) {
+    const room = loadAlone(Pitch);
+    let ball;
+    await room.tick(({ state }) => ([ball] = state.balls, fail(state))).catch(() => {});
+    await room.run(({ state }) => void state.balls.reverse());
+    await room.tick(() => void ball.x++);
+    assert.deepEqual(room.state.balls, [{ id: 2, x: 0 }, { id: 1, x: 1 }]);
+  }
+});
+
 test("a failed tick's writes are undone even if it has frozen an object, or written beside a list's items or to a prototype", async () => {
   const room = loadAlone(Pitch), long = Array(100).fill(0);
   await room.run(({ state }) => void (state.long = long));

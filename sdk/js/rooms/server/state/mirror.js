@@ -39,13 +39,15 @@ export class Mirror {
   #copies = new Map();
   /** The mutable objects that were in several places, and that the function has changed. @type {Set<object> | undefined} */
   #written;
+  /** The walk with which the running function began, if it needed one. @type {Thawer | undefined} */
+  #thawer;
 
   /** @param {object} state @param {Guards} guards */
   begin(state, { constants }) {
     this.#constants = constants;
     this.#before = state;
     if (this.#lateWriters) this.#owner.isDirty = true;
-    if (state !== this.#source || this.#owner.isDirty) this.#thaw(state);
+    if (state !== this.#source || this.#owner.isDirty) this.#thawer = this.#thaw(state);
     return this;
   }
 
@@ -68,10 +70,8 @@ export class Mirror {
   end(hasSucceeded) {
     if (this.#copies.size) this.#copies.clear();
     this.#written = undefined;
-    if (hasSucceeded) return;
-    this.#owner.isDirty = true;
-    const { removed } = this.#thaw(this.#before);
-    if (removed.length) this.#constants.search(removed);
+    if (!hasSucceeded) this.#undo();
+    this.#thawer = undefined;
   }
 
   /** Undoes what a failed function writes until it has settled. @param {PromiseLike<unknown>} running */
@@ -82,6 +82,14 @@ export class Mirror {
     };
     this.#lateWriters++;
     Promise.resolve(running).then(settle, settle);
+  }
+
+  #undo() {
+    this.#thawer?.linkTwins();
+    this.#owner.isDirty = true;
+    const thawer = this.#thaw(this.#before), { removed } = thawer;
+    thawer.linkTwins();
+    if (removed.length) this.#constants.search(removed);
   }
 
   /** @param {object} state */

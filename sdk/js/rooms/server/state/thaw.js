@@ -16,6 +16,8 @@ export class Thawer {
   #candidates;
   /** The objects whose places were overwritten. @type {object[]} */
   #displaced = [];
+  /** The new twins that have no link yet, by their frozen objects. @type {Map<object, object>} */
+  #unlinked = new Map();
 
   /** @param {Owner} owner @param {number} pass @param {Set<object> | undefined} candidates the frozen objects that may be in several places */
   constructor(owner, pass, candidates) {
@@ -29,6 +31,14 @@ export class Thawer {
     return this.#displaced.filter((object) => !this.#hasVisited(Mutable.cellOf(object)));
   }
 
+  /**
+   * Links the new twins. Call it unless `finish` has replaced their frozen objects. Linking them all would slow down every later tick,
+   * because the garbage collector scatters the values of a WeakMap in memory.
+   */
+  linkTwins() {
+    for (const [frozen, twin] of this.#unlinked) Sealed.link(frozen, twin);
+  }
+
   /** Returns the mutable form of a frozen value. @param {unknown} frozen @param {unknown} present what its place holds @returns {any} */
   thaw(frozen, present) {
     const value = typeof frozen === "object" && frozen ? this.#thawObject(frozen) : frozen;
@@ -38,7 +48,7 @@ export class Thawer {
 
   /** @param {object} frozen @returns {object} */
   #thawObject(frozen) {
-    const twin = Sealed.twinOf(frozen), cell = twin && Mutable.cellOf(twin);
+    const twin = this.#unlinked.get(frozen) ?? Sealed.twinOf(frozen), cell = twin && Mutable.cellOf(twin);
     if (!twin || cell?.owner !== this.#owner) return this.#create(frozen);
     if (cell.pass === this.#pass) {
       this.aliased = withParts(this.aliased, frozen);
@@ -61,8 +71,9 @@ export class Thawer {
     /** @type {Cell} */
     const cell = { owner: this.#owner, slots: [], sealed: undefined, pass: this.#pass };
     const twin = new Mutable(Array.isArray(frozen) ? [] : {}, cell);
-    Sealed.link(frozen, twin);
     this.#describe(frozen, cell);
+    if (cell.sealed) Sealed.link(frozen, twin);
+    else this.#unlinked.set(frozen, twin);
     this.#fill(twin, cell.slots);
     return twin;
   }
