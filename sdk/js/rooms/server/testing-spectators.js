@@ -45,7 +45,7 @@ export class TestSpectators {
 
   /** Waits until each spectator has received a new heartbeat, which follows all that the players have been shown. @param {AbortSignal} signal */
   async awaitViews(signal) {
-    let waiting = this.#all.filter(({ link }) => link.snapshot.status !== "connecting"), first = Infinity;
+    let waiting = this.#all.filter(({ link }) => hasStream(link)), first = Infinity;
     for (;;) {
       waiting = waiting.filter(({ link, beat }) => !link.isClosing && beat < first);
       if (!waiting.length || signal.aborted) return;
@@ -54,6 +54,9 @@ export class TestSpectators {
     }
   }
 }
+
+/** A spectator whose first view has failed still counts as connecting. @param {Listener} link */
+const hasStream = ({ snapshot }) => snapshot.status !== "connecting" || snapshot.waiting === "view-failed";
 
 /** Gives an error of the kit itself, as at the end of the test, a status that stops the retries. @param {Error} error @returns {never} */
 function endUnlessNetwork(error) {

@@ -134,6 +134,22 @@ test("a check that throws or is async shows nothing", async (t) => {
   assert.deepEqual([eve.state.log, eve.waiting], [["join ann", "one", "two"], undefined]);
 });
 
+test("the test kit waits for a spectator whose first view has failed", async (t) => {
+  let isBroken = true;
+  class Careless extends Cards {
+    spectators = spectators(() => {
+      if (!isBroken) return true;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50); // a slow round delays the next one
+      throw new Error("a bug");
+    });
+  }
+  const { ann, spectate } = await startCards(t, { allowFailures: true }, Careless), eve = spectate("eve");
+  await when(eve, ({ waiting }) => waiting === "view-failed");
+  isBroken = false;
+  await ann.say("one");
+  assert.deepEqual(eve.state?.log, ["join ann", "one"]);
+});
+
 test("a spectator creates no room, and sees a room's end", async (t) => {
   const { game, ann, edit, spectate } = await startCards(t);
   await assert.rejects(game.as("eve").cards.spectate("2").joined, { code: "not-found" });
