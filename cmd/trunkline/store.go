@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -40,6 +42,9 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 	defer closeBucket(bucket)
 
 	ids, err := c.listFromCursor(ctx, bucket)
+	if c.JSON && isMissingStore(err) { // so that a script can tell this failure from a database that is down
+		_ = printJSON(w.stdout, map[string]bool{"missing": true})
+	}
 	if err != nil {
 		return err
 	}
@@ -64,6 +69,11 @@ func (c *storeListCommand) Run(ctx context.Context, w *cli) error {
 		return fmt.Errorf("not every room is readable: %s", list.Rooms[i].Error)
 	}
 	return nil
+}
+
+func isMissingStore(err error) bool {
+	failure, isFromPostgres := errors.AsType[*pgconn.PgError](err)
+	return errors.Is(err, store.ErrNoStore) || isFromPostgres && failure.Code == undefinedTable
 }
 
 func (c *storeListCommand) listFromCursor(ctx context.Context, bucket listableBucket) ([]wire.RoomID, error) {

@@ -60,3 +60,7 @@ func TestStreamedRoomsAreTheSameJSONAsAWholeList(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingStoreIsReportedInJSON(t *testing.T) {
+	expectMatch(t, runStore(t, exitFailed, t.TempDir(), "list", "--json"), `^\{\s*"missing": true\s*\}\ntrunkline: .*neither rooms`)
+}

@@ -128,7 +128,7 @@ func TestDeployAdoptsTheHostsOfAnOlderRelease(t *testing.T) {
 	keepsPlaying("a release with the older packages")
 
 	g.write("deploy.yaml", olderFile+"processes: 2\nmemory: 512M\ndatabase: [fra, iad]\n")
-	g.isRejected("deploy", "an SDK newer than 0.7.0", "Nothing was changed")
+	g.isRejected("deploy", "must call openPostgresPool", "Nothing was changed")
 	g.run(fmt.Sprintf("PATH=%q:$PATH\n%s", filepath.Dir(harness.Binary(t)), installPage(t, "trunkline upgrade")))
 	g.succeeds("deploy", "restarting PostgreSQL under Patroni", "2 processes with up to 512 MiB each", "Rolling out")
 	w.requireProcesses(2, strconv.Itoa(512<<20))

@@ -10,12 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
-
-// sshFailed is the exit status of ssh's own errors.
-const sshFailed = 255
 
 // Streams are the standard streams of a command on a host.
 type Streams struct {
@@ -91,6 +86,3 @@ func (h *host) adminCommand(args []string) ([]string, error) {
 	}
 	return slices.Concat([]string{"env", "PGPASSFILE=" + passwordFile, "trunkline"}, args[:2], flags, args[2:]), err
 }
-
-// wasInterrupted reports whether Ctrl-C is the reason why ssh has exited. ssh gets that signal too, and may react first.
-func wasInterrupted(ctx context.Context) bool { return !chans.Sleep(ctx, 100*time.Millisecond) }

@@ -65,8 +65,9 @@ func addOrigin(archive io.Writer, origin Origin) error {
 	return errors.Join(addFile(w, originFile, 0o644, data), w.Flush())
 }
 
-// failoverMarker is a string in sdk/js/backend/store/postgres-failover.js, which a bundler keeps only if the game calls openPostgresPool.
-const failoverMarker = "no longer matches target_session_attrs="
+// failoverMarker is libpq's variable for choosing among several hosts. The pg driver does not know it, so a bundle has it only if the game
+// calls openPostgresPool.
+const failoverMarker = "PGTARGETSESSIONATTRS"
 
 // checkSupports fails if the database has several hosts, and the backend would exit on such a URL, as the pg driver does by itself.
 func (b build) checkSupports(d *database) error {
@@ -79,7 +80,7 @@ func (b build) checkSupports(d *database) error {
 	}
 	text, err := io.ReadAll(files)
 	if err == nil && !bytes.Contains(text, []byte(failoverMarker)) {
-		return errors.New("to use a database with several hosts, the backend must call openPostgresPool from an SDK newer than 0.7.0")
+		return errors.New("to use a database with several hosts, the backend must call openPostgresPool")
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func TestDigestDependsOnlyOnTheContent(t *testing.T) {
 
 func TestOnlyTodaysPoolIsAcceptedForADatabaseWithSeveralHosts(t *testing.T) {
 	one, two := ownDatabase(hostAt("192.0.2.1", "")), ownDatabase(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", ""))
-	current, err := os.ReadFile("../../../sdk/js/backend/store/postgres-failover.js")
+	current, err := os.ReadFile("../../../sdk/js/backend/store/postgres-url.js")
 	if err != nil {
 		t.Fatal(err)
 	}

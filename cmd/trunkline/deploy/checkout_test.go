@@ -52,7 +52,7 @@ func (m team) run(script string) {
 // deploy checks a clone's commit, and releases the given code from it.
 func (m team) deploy(clone, code string, cfg Config) error {
 	cfg.File, cfg.Force = filepath.Join(m.dir, clone, "deploy.yaml"), true
-	d := newDeployment(cfg, releasesOn(m.t, m.host).fleet, nil)
+	d := newDeployment(cfg, releasesOn(m.t, m.host).fleet, inputs{})
 	if err := d.checkCommit(m.t.Context()); err != nil {
 		return err
 	}

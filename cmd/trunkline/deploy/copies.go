@@ -107,7 +107,7 @@ func (f *fleet) databasePorts(h *host) (ports []port) {
 }
 
 // isDatabase reports whether a listener is part of the deploy's own database.
-func (h *host) isDatabase(l listener) bool {
+func (h *hostFacts) isDatabase(l listener) bool {
 	return l.program == "postgres" || l.port == patroniPort && h.database.runsPatroni || h.database.isEtcdMember && l.program == "etcd"
 }
 
@@ -147,7 +147,7 @@ func (f *fleet) hasLiveRooms(h *host) bool {
 	if f.reference == nil {
 		return false
 	}
-	recorded, _, _ := recordedStore(f.reference) // checkStore reports the error
+	recorded, _, _ := recordedStore(f.reference) // checkLocation reports the error
 	return recorded.isOn(h)
 }
 

@@ -94,7 +94,7 @@ func TestCopiesNeverReplaceTheRooms(t *testing.T) {
 		f := fleetWith(t, c.setting, c.states...)
 		f.reference = f.hosts[3]
 		f.reference.env, f.reference.releases = "DATABASE_URL=postgres://game@192.0.2.1:7432/game", []release{{name: "20270101-000000"}}
-		if err := new(environment).chooseStore(f, c.change); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := new(store).choose(f, c.change); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
@@ -102,7 +102,7 @@ func TestCopiesNeverReplaceTheRooms(t *testing.T) {
 
 func TestCopiesExcludeTheUsersDatabase(t *testing.T) {
 	d, _ := userDatabase("postgres://db/game", "")
-	if err := (&environment{database: d}).chooseStore(fleetWith(t, "database: [fra, syd]"), KeepStore); err == nil || !strings.Contains(err.Error(), "remove one") {
+	if err := (&store{database: d}).choose(fleetWith(t, "database: [fra, syd]"), KeepStore); err == nil || !strings.Contains(err.Error(), "remove one") {
 		t.Errorf("got %v", err)
 	}
 }

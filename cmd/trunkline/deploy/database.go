@@ -55,7 +55,7 @@ func parseDatabaseState(facts map[string]string) databaseState {
 	}
 }
 
-func (h *host) hasData() bool { return h.database.version != "" }
+func (h *hostFacts) hasData() bool { return h.database.version != "" }
 
 // locationParameters are the parameters of a URL that can select another server, database or schema.
 var locationParameters = []string{"host", "hostaddr", "port", "dbname", "search_path", "options"}
@@ -107,7 +107,7 @@ func endpointsOf(u *url.URL) (endpoints []endpoint) {
 	return endpoints
 }
 
-func (h *host) databaseEndpoint() endpoint {
+func (h hostLine) databaseEndpoint() endpoint {
 	return endpoint{h.address.String(), strconv.Itoa(databasePort)}
 }
 

@@ -7,8 +7,12 @@
 //	deploy.go      the steps, in order
 //	file.go        deploy.yaml
 //	variables.go   deploy.env, and the hosts' /etc/game.env
+//	ssh.go         how ssh reaches a line of the file
 //	shell.go       the SSH session that runs the functions in scripts
-//	host.go        one host, and what it reports
+//	facts.go       what a host reports
+//	host.go        one host: its line, its session and its facts
+//	connect.go     opening the sessions, and skipping the hosts that are down
+//	lock.go        the frame of every command that changes the hosts
 //	status.go      the state of a live game, which status_survey.go gathers and status_problems.go judges
 //	fleet.go       all hosts, and the checks that compare them
 //	drops.go       the check that the file still has all parts of the game
@@ -22,7 +26,10 @@
 //	copies.go      the hosts that hold a copy of that database
 //	etcd.go        the etcd cluster that Patroni needs
 //	patroni.go     Patroni, which replicates the database and fails over
-//	environment.go the app, the store and the variables that backends need
+//	store.go       choosing and setting up the store
+//	move.go        moving it
+//	app.go         the game's app, and its secret
+//	environment.go the variables that backends need
 //	tests.go       the game's tests
 //	build.go       the game's build
 //	checkout.go    the check that its checkout has the live commit
@@ -35,8 +42,7 @@
 //	bucket.go      its copy in an S3 bucket
 //	uptime.go      the URL for an uptime service
 //	restore.go     restoring one, which restore_source.go finds
-//	dial.go        the read-only sessions of all commands for a live game
-//	target.go      the hosts that such a command uses
+//	target.go      the hosts that a command for a live game uses
 //	admin.go       running an admin command on one of them
 //	console.go     forwarding its console
 //	logs.go        merging and following their logs; the files logs_*.go read and filter them
@@ -88,19 +94,18 @@ func (c Config) progress() progress {
 
 // Run tests and builds the game, sets up the hosts that need it, and releases it on all of them.
 func Run(ctx context.Context, cfg Config) error {
-	f, err := readFile(cfg.File)
+	in, err := readInputs(cfg)
 	if err != nil {
 		return err
 	}
-	env, err := readEnvironment(cfg)
-	if err != nil {
-		return err
-	}
-	return withFleet(ctx, cfg, f, allHosts, func(ctx context.Context, hosts *fleet) error {
-		if err := checkAndTest(ctx, cfg, hosts, env.variables); err != nil {
+	return withFleet(ctx, cfg, in.file, lockWait, func(ctx context.Context, hosts *fleet) error {
+		if err := hosts.requireAll(); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
-		d := newDeployment(cfg, hosts, env)
+		if err := checkAndTest(ctx, cfg, hosts, in.env.variables); err != nil {
+			return fmt.Errorf("%w\nNothing was changed", err)
+		}
+		d := newDeployment(cfg, hosts, in)
 		if err := d.check(ctx); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
@@ -114,7 +119,7 @@ func checkAndTest(ctx context.Context, cfg Config, hosts *fleet, production vari
 	if cfg.SkipTests {
 		return testGame(ctx, cfg, production) // prints that the tests are skipped
 	}
-	env, err := readEnvironment(cfg)
+	in, err := readInputs(cfg) // a copy, because the checks fill it in
 	if err != nil {
 		return err
 	}
@@ -122,7 +127,7 @@ func checkAndTest(ctx context.Context, cfg Config, hosts *fleet, production vari
 	var lines []string
 	quiet := *hosts
 	quiet.say = Config{Progress: func(line string) { lines = append(lines, line) }}.progress()
-	if err := newDeployment(cfg, &quiet, env).checkHosts(ctx); err != nil {
+	if err := newDeployment(cfg, &quiet, in).checkHosts(ctx); err != nil {
 		for _, line := range lines {
 			hosts.say("%s", line)
 		}
@@ -138,9 +143,9 @@ func Rollback(ctx context.Context, cfg Config, to string) error {
 	if err != nil {
 		return err
 	}
-	return withFleet(ctx, cfg, f, reachableHosts, func(_ context.Context, hosts *fleet) error {
-		for _, h := range hosts.lost {
-			hosts.say("Warning: skipping %v. It keeps its release, so repeat the rollback as soon as it is back.", h.err)
+	return withFleet(ctx, cfg, f, noWait, func(_ context.Context, hosts *fleet) error {
+		for _, h := range hosts.down {
+			hosts.say("%s keeps its release, so repeat the rollback as soon as it is back.", h)
 		}
 		if err := hosts.checkNotRestoring(); err != nil {
 			return err
@@ -154,27 +159,22 @@ func Rollback(ctx context.Context, cfg Config, to string) error {
 	})
 }
 
-// withFleet runs work on the inspected hosts, and holds their locks.
-func withFleet(ctx context.Context, cfg Config, f *file, a access, work func(context.Context, *fleet) error) error {
-	sessions, cancel := context.WithCancel(ctx)
-	defer cancel()
-	hosts := &fleet{file: f, say: cfg.progress()}
-	defer hosts.close()
+// inputs are the user's files. The checks complete env and store from what the hosts have.
+type inputs struct {
+	file  *file
+	env   *environment
+	store *store
+}
 
-	err := hosts.connect(sessions, a)
-	if err != nil {
-		err = fmt.Errorf("%w\nNothing was changed", err)
-	} else {
-		err = work(sessions, hosts)
+func readInputs(cfg Config) (in inputs, err error) {
+	if in.file, err = readFile(cfg.File); err != nil {
+		return in, err
 	}
-
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return errors.New("interrupted; run the same command again to resume")
-	case errors.Is(err, errDisconnected):
-		return fmt.Errorf("%w\nRun the same command again when the host is reachable, or remove its line to go on without it", err)
+	if in.env, err = readEnvironment(cfg); err != nil {
+		return in, err
 	}
-	return err
+	in.store, err = readStore(cfg, in.env)
+	return in, err
 }
 
 // deployment holds the parts of one Run or Restore.
@@ -182,14 +182,18 @@ type deployment struct {
 	Config
 	fleet    *fleet
 	env      *environment
+	store    *store
 	nodes    *nodes
 	releases *releases
 	backups  backups
 	build    build // set by check
 }
 
-func newDeployment(cfg Config, f *fleet, env *environment) *deployment {
-	return &deployment{Config: cfg, fleet: f, env: env, nodes: newNodes(f, cfg), releases: newReleases(f, cfg), backups: newBackups(f)}
+func newDeployment(cfg Config, f *fleet, in inputs) *deployment {
+	return &deployment{
+		Config: cfg, fleet: f, env: in.env, store: in.store,
+		nodes: newNodes(f, cfg), releases: newReleases(f, cfg), backups: newBackups(f),
+	}
 }
 
 // check does everything that can fail without changing a host. That includes the builds.
@@ -200,14 +204,16 @@ func (d *deployment) check(ctx context.Context) (err error) {
 	if err := d.checkBucket(); err != nil {
 		return err
 	}
-	if err := d.env.checkMove(d.fleet, d.StoreChange); err != nil {
-		return fmt.Errorf("check the store to move: %w", err)
+	if d.store.former.host != nil && d.StoreChange == MoveStore {
+		if err := checkMove(d.fleet, d.store.former); err != nil {
+			return fmt.Errorf("check the store to move: %w", err)
+		}
 	}
 	d.fleet.say("Building the game")
 	if d.build, err = buildGame(ctx, filepath.Dir(d.File), d.fleet.file.zone, d.BuildOutput); err != nil {
 		return err
 	}
-	if err := d.build.checkSupports(d.env.database); err != nil {
+	if err := d.build.checkSupports(d.store.database); err != nil {
 		return fmt.Errorf("check the build: %w", err)
 	}
 	return d.uploadPackage(ctx)
@@ -223,14 +229,17 @@ func (d *deployment) checkHosts(ctx context.Context) error {
 	if err := d.chooseBucket(); err != nil {
 		return err
 	}
-	if err := errors.Join(d.nodes.check(), d.env.resolve(d.fleet, d.StoreChange)); err != nil {
+	if err := errors.Join(d.nodes.check(), d.store.choose(d.fleet, d.StoreChange)); err != nil {
+		return err
+	}
+	if err := d.env.findSecret(d.fleet); err != nil {
 		return err
 	}
 	return d.checkNetwork(ctx)
 }
 
 func (d *deployment) checkNetwork(ctx context.Context) error {
-	needs := network{fleet: d.fleet, hasOwnDatabase: d.env.usesOwnDatabase()}
+	needs := network{fleet: d.fleet, hasOwnDatabase: d.store.usesOwnDatabase()}
 	err := needs.checkPorts()
 	if err != nil || needs.isNew() {
 		needs.print()
@@ -252,7 +261,7 @@ func (d *deployment) apply(ctx context.Context) error {
 	if err := d.nodes.converge(ctx); err != nil {
 		return err
 	}
-	wanted, err := d.env.provide(d.fleet, d.StoreChange)
+	wanted, err := d.provide()
 	if err != nil {
 		return err
 	}
@@ -264,7 +273,7 @@ func (d *deployment) apply(ctx context.Context) error {
 		return err
 	}
 	if err := d.releases.release(d.build, wanted); err != nil {
-		if h := d.fleet.reference; h != nil && d.env.copies != nil && h.env.get("DATABASE_URL") != wanted[h].get("DATABASE_URL") {
+		if h := d.fleet.reference; h != nil && d.store.copies != nil && h.env.get("DATABASE_URL") != wanted[h].get("DATABASE_URL") {
 			d.fleet.say("Warning: the live release does not know all copies of the database, so a failover can stop the game until a deploy succeeds.")
 		}
 		return err
@@ -279,6 +288,19 @@ func (d *deployment) prepare() error {
 		return err
 	}
 	return d.releases.catchUp()
+}
+
+// provide sets up the store and the app. It returns the variables that each host's next release needs.
+func (d *deployment) provide() (map[*host]envFile, error) {
+	if err := d.store.provide(d.fleet, d.StoreChange, d.env.poolSize(d.fleet)); err != nil {
+		return nil, err
+	}
+	// The secret is saved before the app is created, so that an interruption cannot lose it.
+	wanted, err := d.env.provide(d.fleet, d.store.database)
+	if err != nil {
+		return nil, err
+	}
+	return wanted, createApp(d.fleet, d.env.variables["APP_SECRET"])
 }
 
 func (d *deployment) finish() {

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"errors"
-	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -39,17 +38,6 @@ func TestZoneIsDroppedOnlyOnRequest(t *testing.T) {
 		if err := newNodes(f, Config{Drop: true}).check(); err != nil {
 			t.Errorf("with the zone %q and --drop: got %v", zone, err)
 		}
-	}
-}
-
-func TestRollbackSkipsHostsThatAreDownUnlessAllAre(t *testing.T) {
-	down, locked := fmt.Errorf("host: %w", errDisconnected), errors.New("locked")
-	f := fleetOf(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", ""), hostAt("192.0.2.3", ""))
-	if errs := f.skipUnreachable([]error{down, down, down}); len(errs) != 3 || len(f.hosts) != 3 {
-		t.Errorf("with all hosts down: got %v and %v", errs, f.hosts)
-	}
-	if err := errors.Join(f.skipUnreachable([]error{down, nil, locked})...); err.Error() != "locked" || fmt.Sprint(f.hosts) != "[192.0.2.2 192.0.2.3]" {
-		t.Errorf("got %v and %v", err, f.hosts)
 	}
 }
 

@@ -55,11 +55,11 @@ func TestStoreChangesOnlyOnRequest(t *testing.T) {
 		"typo before any release":   {hosts: []*host{hostAt("192.0.2.1", hosted.env)}, url: "postgres://db.example.com/other"},
 		"directory of setup.sh":     {hosts: []*host{hostAt("192.0.2.1", "APP_SECRET=hunter2", live)}, changes: true},
 	} {
-		e := &environment{database: ownDatabase(c.hosts[0])}
+		e := &store{database: ownDatabase(c.hosts[0])}
 		if c.url != "" {
 			e.database, _ = userDatabase(c.url, "")
 		}
-		err := e.checkStore(fleetOf(c.hosts...), KeepStore)
+		err := e.checkLocation(fleetOf(c.hosts...), KeepStore)
 		if (err != nil) != c.changes || c.changes && (!strings.Contains(err.Error(), "--move-store") || strings.Contains(err.Error(), "hunter2")) {
 			t.Errorf("%s: got %v", name, err)
 		}
@@ -77,7 +77,7 @@ func TestLostDatabaseLeadsToRestore(t *testing.T) {
 		"blank at the same address": {[]*host{blank, survivor}, KeepStore},
 		"move from a blank host":    {[]*host{blank, survivor}, MoveStore},
 	} {
-		err := new(environment).chooseStore(fleetOf(c.hosts...), c.change)
+		err := new(store).choose(fleetOf(c.hosts...), c.change)
 		if err == nil || strings.Index(err.Error(), "npm run") != strings.Index(err.Error(), "npm run restore\n") {
 			t.Errorf("%s: got %v", name, err)
 		}
@@ -89,7 +89,7 @@ func TestSinglePointOfFailureIsMentionedOnce(t *testing.T) {
 		f, said := fleetOf(hostAt("192.0.2.1", ""), hostAt("192.0.2.2", "")), ""
 		f.say = func(format string, _ ...any) { said += format }
 		f.hosts[0].database.wasWarned = wasWarned
-		if err := new(environment).chooseStore(f, KeepStore); err != nil || strings.Contains(said, "single point of failure") == wasWarned {
+		if err := new(store).choose(f, KeepStore); err != nil || strings.Contains(said, "single point of failure") == wasWarned {
 			t.Errorf("with an earlier warning: %v, got %q, %v", wasWarned, said, err)
 		}
 	}
@@ -210,11 +210,14 @@ func TestShellsDatabaseURLNeverOverridesAnotherGames(t *testing.T) {
 	} {
 		base := filepath.Join(t.TempDir(), c.game)
 		testenv.Check(t, os.WriteFile(base+".env", []byte(c.file), 0o600))
-		e, err := readEnvironment(Config{File: base + ".yaml", DatabaseURL: c.shell})
+		cfg := Config{File: base + ".yaml", DatabaseURL: c.shell}
+		env, err := readEnvironment(cfg)
+		testenv.Check(t, err)
+		e, err := readStore(cfg, env)
 		if err == nil && c.want == "" {
 			err = e.checkShellURL(fleetOf(c.host))
 		} else if err == nil {
-			err = e.chooseStore(fleetOf(c.host), SwitchStore) // as a restore does
+			err = e.choose(fleetOf(c.host), SwitchStore) // as a restore does
 		}
 		message := fmt.Sprint(err)
 		if !strings.Contains(message, cmp.Or(c.want, "<nil>")) || strings.Contains(message, "hunter2") {

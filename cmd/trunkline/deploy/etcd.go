@@ -34,7 +34,7 @@ func parseEtcdMembers(text string) (members []etcdMember) {
 	return members
 }
 
-func (h *host) peerURL() string {
+func (h hostLine) peerURL() string {
 	return "https://" + netip.AddrPortFrom(h.address, etcdPeerPort).String()
 }
 

@@ -35,6 +35,6 @@ func withoutFallback(env envFile) envFile {
 }
 
 // acceptsFallback reports whether the host's node accepts backends on port 443, with a certificate for the domain.
-func (h *host) acceptsFallback() bool {
+func (h *hostFacts) acceptsFallback() bool {
 	return h.config.ordersCertificates() && h.config.text("client-port-tunnels") == "on" && strings.HasSuffix(h.config.text("client-addr"), ":443")
 }

@@ -38,7 +38,7 @@ func TestFallbackCausesNoSecondRelease(t *testing.T) {
 
 func TestRestoredBackendsDoNotKnowTheBackupsNodes(t *testing.T) {
 	h := hostAt("192.0.2.1", "")
-	r := restoration{deployment: newDeployment(Config{}, fleetOf(h), &environment{variables: variables{}}), keeper: h}
+	r := restoration{deployment: newDeployment(Config{}, fleetOf(h), inputs{env: &environment{variables: variables{}}}), keeper: h}
 	r.saved.env = "APP_SECRET=x\nBACKEND_FALLBACK_URL=wss://production.example.com\nBACKEND_FALLBACK_ADDRESSES=192.0.2.9:443\n"
 	r.chooseVariables()
 	if r.env.base != "APP_SECRET=x\n" {

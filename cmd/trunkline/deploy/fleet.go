@@ -6,14 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// fleet is the hosts of the file, in its order.
+// fleet is the hosts of the file that have a session, in its order.
 type fleet struct {
 	file  *file
 	hosts []*host
@@ -21,83 +20,21 @@ type fleet struct {
 	// reference is the host whose releases and variables count: one that has seen the latest publication. It is nil if no host has
 	// variables yet.
 	reference *host
-	lost      []lostHost // not in hosts
+
+	down  []*host // the listed hosts that have no session
+	close func()  // ends all sessions
 }
 
-// access says what a command does about hosts that are busy or down.
-type access int
-
-const (
-	allHosts       access = iota // waits for each host's lock
-	reachableHosts               // does not wait, because a rollback that follows another one would go back one release too far
-)
-
-// lostHost is a listed host that a command has skipped.
-type lostHost struct {
-	*host
-	err error
-}
-
-// connect opens a session to each host, inspects them, and names their nodes.
-func (f *fleet) connect(ctx context.Context, a access) error {
-	for _, line := range f.file.hosts {
-		f.hosts = append(f.hosts, &host{hostLine: line})
-	}
+// resolve finds the hosts' addresses. One that is down may have lost its name too, and then has none.
+func (f *fleet) resolve(ctx context.Context) error {
+	_ = (&fleet{hosts: f.down}).each(func(h *host) error { return h.resolve(ctx) })
 	if err := f.each(func(h *host) error { return h.wrap(h.resolve(ctx)) }); err != nil {
 		return err
 	}
-	if err := f.checkAddresses(); err != nil {
-		return err
-	}
-
-	var errs []error
-	for _, h := range f.hosts { // one at a time, because ssh may prompt
-		f.say("Connecting to %s (%s)", h, h.region)
-		errs = append(errs, h.wrap(h.connect(ctx, a, f.say)))
-	}
-	if a != allHosts {
-		errs = f.skipUnreachable(errs)
-	}
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	return f.inspect()
+	return f.checkAddresses()
 }
 
-// skipUnreachable takes each host's connection error, and removes the hosts that are down unless all are. It returns the other errors.
-func (f *fleet) skipUnreachable(errs []error) (others []error) {
-	if !slices.Contains(errs, nil) {
-		return errs
-	}
-	var reachable []*host
-	for i, h := range f.hosts {
-		if errors.Is(errs[i], errDisconnected) {
-			f.lost = append(f.lost, lostHost{h, errs[i]})
-		} else {
-			reachable, others = append(reachable, h), append(others, errs[i])
-		}
-	}
-	f.hosts = reachable
-	return others
-}
-
-// whileUnlocked lets other deploys run during work, and then inspects the hosts again.
-func (f *fleet) whileUnlocked(work func() error) error {
-	if err := f.each(func(h *host) error { return h.call("unlock") }); err != nil {
-		return err
-	}
-	if err := work(); err != nil {
-		return err
-	}
-	for _, h := range f.hosts { // in order, so that two deploys cannot deadlock
-		h.status = nodeStatus{}
-		if err := h.call("lock", strconv.Itoa(lockWait)); err != nil {
-			return err
-		}
-	}
-	return f.inspect()
-}
-
+// inspect reads the hosts' facts, and names the nodes of blank hosts.
 func (f *fleet) inspect() error {
 	if err := f.each((*host).inspect); err != nil {
 		return err
@@ -111,14 +48,6 @@ func (f *fleet) chooseReference() {
 	candidates := f.where(func(h *host) bool { return h.env != "" }).hosts
 	if len(candidates) > 0 {
 		f.reference = slices.MaxFunc(candidates, func(a, b *host) int { return cmp.Compare(a.serial, b.serial) })
-	}
-}
-
-func (f *fleet) close() {
-	for _, h := range f.hosts {
-		if h.shell != nil {
-			h.close()
-		}
 	}
 }
 
@@ -180,7 +109,9 @@ func (f *fleet) first(matches func(*host) bool) *host {
 }
 
 func (f *fleet) where(matches func(*host) bool) *fleet {
-	return &fleet{f.file, slices.DeleteFunc(slices.Clone(f.hosts), func(h *host) bool { return !matches(h) }), f.say, f.reference, f.lost}
+	part := *f
+	part.hosts = slices.DeleteFunc(slices.Clone(f.hosts), func(h *host) bool { return !matches(h) })
+	return &part
 }
 
 func (f *fleet) withNode(id string) *host {

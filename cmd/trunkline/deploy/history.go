@@ -39,11 +39,11 @@ type history []KeptRelease
 
 // ListReleases returns the kept releases, newest first, and warns of each host that is down or behind.
 func ListReleases(ctx context.Context, t Target) ([]KeptRelease, error) {
-	hosts, hangUp, err := t.connect(ctx, nil)
+	hosts, err := t.connect(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	defer hangUp()
+	defer hosts.close()
 	err = hosts.each(func(h *host) error {
 		out, err := h.run("describe_host", h.address.String())
 		return h.wrap(cmp.Or(err, h.learn(parseFacts(out))))

@@ -41,11 +41,11 @@ type Logs struct {
 
 // WithLogs connects to the target's hosts, and calls use with their logs.
 func WithLogs(ctx context.Context, t Target, q LogQuery, use func(*Logs) error) error {
-	found, hangUp, err := t.connect(ctx, nil)
+	found, err := t.connect(ctx, nil)
 	if err != nil {
 		return err
 	}
-	defer hangUp()
+	defer found.close()
 
 	logs := &Logs{query: q, warn: t.Warn}
 	for _, h := range found.hosts {

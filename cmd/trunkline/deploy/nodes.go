@@ -98,14 +98,6 @@ func (h *host) backendUnit() string {
 	return strings.NewReplacer("{node}", h.nodeID, "{directory}", directory).Replace(script("game@.service"))
 }
 
-func (h *host) readConfig() error {
-	text, err := h.run("cat", configPath)
-	if err == nil {
-		h.config, err = parseNodeConfig(text)
-	}
-	return h.wrap(err)
-}
-
 // converge joins the new nodes, restarts those whose settings must change, and waits for the certificates.
 func (n *nodes) converge(ctx context.Context) error {
 	role := nodeRole{file: n.file, names: n.file.certificateNames(), isClustered: len(n.hosts) > 1}

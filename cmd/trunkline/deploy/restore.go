@@ -20,17 +20,16 @@ const restoreFile = "/opt/game/restore"
 // empty, it takes the newest, but only if the game's rooms are lost. It sets up blank hosts as a deploy does. A repeated restore starts over,
 // and again sets aside whatever it finds.
 func Restore(ctx context.Context, cfg Config, backup string) error {
-	f, err := readFile(cfg.File)
-	if err != nil {
-		return err
-	}
-	env, err := readEnvironment(cfg)
+	in, err := readInputs(cfg)
 	if err != nil {
 		return err
 	}
 	cfg.Force = true
-	return withFleet(ctx, cfg, f, allHosts, func(ctx context.Context, hosts *fleet) error {
-		r := restoration{deployment: newDeployment(cfg, hosts, env), keeper: hosts.hosts[0]}
+	return withFleet(ctx, cfg, in.file, lockWait, func(ctx context.Context, hosts *fleet) error {
+		if err := hosts.requireAll(); err != nil {
+			return fmt.Errorf("%w\nNothing was changed", err)
+		}
+		r := restoration{deployment: newDeployment(cfg, hosts, in), keeper: hosts.hosts[0]}
 		r.aside = "game-before-" + time.Now().UTC().Format(releaseNameLayout)
 		if err := r.check(ctx, backup); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
@@ -93,15 +92,17 @@ func (r *restoration) check(ctx context.Context, backup string) error {
 		}
 		return fmt.Errorf("check the backup: %w", err)
 	}
-	if err := r.build.checkSupports(r.env.database); err != nil {
+	if err := r.build.checkSupports(r.store.database); err != nil {
 		return fmt.Errorf("check the backup's release: %w; choose a newer backup, or name only the primary in 'database' or DATABASE_URL", err)
 	}
 	if err := r.checkDatabase(); err != nil {
 		return fmt.Errorf("check DATABASE_URL: %w", err)
 	}
-	if r.isGuarded && !r.env.usesOwnDatabase() {
+	if r.isGuarded && !r.store.usesOwnDatabase() {
 		if state, err := r.inUserDatabase("probe_store"); err != nil {
 			return err
+		} else if state == "unknown" {
+			return available.suggest(errors.New("cannot tell whether the database at DATABASE_URL has rooms that are newer than any backup"))
 		} else if state != "absent" {
 			return available.suggest(errors.New("the database at DATABASE_URL still has rooms, which may be newer than any backup. " +
 				"To use them on these hosts, run 'npm run deploy'"))
@@ -121,11 +122,11 @@ func (r *restoration) check(ctx context.Context, backup string) error {
 
 // chooseStore accepts another location, because the former one may be lost, unless DATABASE_URL seems to have been forgotten.
 func (r *restoration) chooseStore() error {
-	if err := r.env.chooseStore(r.fleet, SwitchStore); err != nil {
+	if err := r.store.choose(r.fleet, SwitchStore); err != nil {
 		return err
 	}
-	former := r.env.former
-	if r.env.usesOwnDatabase() && former.url != nil && !former.isOwn() && r.StoreChange != SwitchStore {
+	former := r.store.former
+	if r.store.usesOwnDatabase() && former.url != nil && !former.isOwn() && r.StoreChange != SwitchStore {
 		return fmt.Errorf("the hosts use %s; set DATABASE_URL, or add --switch-store to restore into the default database", former)
 	}
 	return nil
@@ -175,7 +176,7 @@ func (r *restoration) unpack() error {
 
 // checkDatabase logs in to the user's database, so that a wrong password or another cluster's database does not stop the game.
 func (r *restoration) checkDatabase() error {
-	if r.env.usesOwnDatabase() {
+	if r.store.usesOwnDatabase() {
 		return nil
 	}
 	_, err := r.inUserDatabase("check_database", r.aside, r.fleet.cluster().Incarnation)
@@ -193,13 +194,13 @@ func (r *restoration) hasBackupsDomain() bool {
 
 // inUserDatabase calls a function on the keeper with the user's database.
 func (r *restoration) inUserDatabase(words ...string) (string, error) {
-	u := r.env.database.urlFor(r.keeper)
-	if certificate := r.env.database.certificate; certificate != "" { // which the host may not have yet
+	u := r.store.database.urlFor(r.keeper)
+	if certificate := r.store.database.certificate; certificate != "" { // which the host may not have yet
 		directory, err := r.keeper.run("work_directory")
 		if err := errors.Join(err, r.keeper.upload("database.crt", []byte(certificate))); err != nil {
 			return "", r.keeper.wrap(err)
 		}
-		u.RawQuery = strings.Replace(u.RawQuery, r.env.database.certificatePath(), path.Join(directory, "database.crt"), 1)
+		u.RawQuery = strings.Replace(u.RawQuery, r.store.database.certificatePath(), path.Join(directory, "database.crt"), 1)
 	}
 	out, err := r.keeper.run(append([]string{"with_database", u.String(), r.saved.env.with(r.env.variables).get("PGPASSWORD")}, words...)...)
 	return strings.TrimSpace(out), r.keeper.wrap(err)
@@ -255,13 +256,13 @@ func (r *restoration) apply(ctx context.Context) error {
 	if err := r.nodes.converge(ctx); err != nil {
 		return err
 	}
-	wanted, err := r.env.provide(r.fleet, r.StoreChange)
+	wanted, err := r.provide()
 	if err != nil {
 		return err
 	}
 
 	r.fleet.say("Restoring the rooms")
-	url := r.env.database.urlFor(r.keeper).String()
+	url := r.store.database.urlFor(r.keeper).String()
 	if err := r.keeper.call("with_database", url, wanted[r.keeper].get("PGPASSWORD"), "restore_rooms", r.aside); err != nil {
 		return err
 	}
@@ -271,8 +272,8 @@ func (r *restoration) apply(ctx context.Context) error {
 
 	r.fleet.say("Restored the backup of %s. Any rooms that the database had before are under the prefix %q.",
 		r.saved.SavedAt.UTC().Format("2006-01-02 15:04 MST"), r.aside)
-	if r.env.former.host != nil {
-		r.fleet.say("The former store, %s, is no longer used.", r.env.former)
+	if r.store.former.host != nil {
+		r.fleet.say("The former store, %s, is no longer used.", r.store.former)
 	}
 	r.finish()
 	return nil

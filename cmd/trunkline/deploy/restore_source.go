@@ -156,7 +156,7 @@ func (f *fleet) checkRoomsAreLost() error {
 	return nil
 }
 
-func (h *host) hasGame() bool { return h.env != "" && len(h.releases) > 0 }
+func (h *hostFacts) hasGame() bool { return h.env != "" && len(h.releases) > 0 }
 
 // hasOwnDatabase reports whether the host is one of the servers of the default database, according to its variables.
 func (h *host) hasOwnDatabase() bool {

@@ -52,16 +52,16 @@ func TestRestoreChoosesABackupOnlyIfTheRoomsAreLost(t *testing.T) {
 	const (
 		newest     = "20270103-090000.tar.gz"
 		elsewhere  = "DATABASE_URL=postgres://game:p@203.0.113.1:7432/game"
-		down, fine = "echo connection refused >&2; return 1", "return 0"
+		down, fine = "echo connection refused >&2; return 1", `echo '{"rooms": []}'`
 	)
 	for _, c := range []struct{ name, env, store, unfinished, want string }{
 		{"healthy", elsewhere, fine, "", "still has its rooms"},
-		{"a corrupt room", elsewhere, "echo not every room is readable >&2; return 1", "", "still has its rooms"},
+		{"a corrupt room", elsewhere, fine + "; return 1", "", "still has its rooms"},
 		{"a directory", "APP_ID=a", down, "", "still has its rooms"},
 		{"stopped", "DATABASE_URL=postgres://game:p@127.0.0.1:7432/game", down, "", "is not lost"},
 		{"a standby remains", "DATABASE_URL=postgres://game:p@203.0.113.1:7432,203.0.113.2:7432/game?a=b", down, "", "is not lost"},
 		{"lost", elsewhere, down, "", "chose " + newest},
-		{"emptied", "DATABASE_URL=postgres://game:p@127.0.0.1:7432/game", "echo it has neither rooms nor >&2; return 1", "", "chose " + newest},
+		{"emptied", "DATABASE_URL=postgres://game:p@127.0.0.1:7432/game", `echo '{ "missing": true }'; return 1`, "", "chose " + newest},
 		{"interrupted", elsewhere, fine, "20270101-040000.tar.gz", "chose 20270101-040000.tar.gz"},
 	} {
 		iad := localHost(t, "iad", "timeout() { "+c.store+"; }; cat() { printf %s '"+c.unfinished+"'; }")

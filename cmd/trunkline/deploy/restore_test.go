@@ -45,9 +45,9 @@ func TestRestoreIgnoresOnlyThePresencesOfTheGameThatItReplaces(t *testing.T) {
 		h.shell = &shell{in: session, out: bufio.NewReader(&session.responses), mark: "mark"}
 		f := fleetOf(h)
 		f.file.domain = c.domain
-		env := &environment{database: &database{url: &url.URL{Scheme: "postgres", Host: "db.example.com"}}}
+		in := inputs{env: &environment{}, store: &store{database: &database{url: &url.URL{Scheme: "postgres", Host: "db.example.com"}}}}
 		r := restoration{
-			deployment: newDeployment(Config{SkipDNSCheck: c.skipsDNS}, f, env),
+			deployment: newDeployment(Config{SkipDNSCheck: c.skipsDNS}, f, in),
 			keeper:     h,
 			saved:      savedGame{config: config, Incarnation: saved},
 		}

@@ -27,18 +27,25 @@ const (
 	maxLogLines = 40
 )
 
-// asRoot returns the command line with which a host's login shell runs a program as root, with exactly these arguments.
-func asRoot(words ...string) string {
-	line := `sh -c 'if [ "$(id -u)" = 0 ]; then exec "$@"; else exec sudo -n "$@"; fi' sh`
-	escape := strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`) // fish interprets a backslash even in single quotes
-	for _, word := range words {
-		line += " '" + escape.Replace(word) + "'"
-	}
-	return line
-}
-
 // errDisconnected means that a step's result is unknown. The host finishes the step regardless.
 var errDisconnected = errors.New("the SSH connection failed")
+
+// stepError is a step that has failed. Callers decide by its status, and only show its log.
+type stepError struct {
+	step   string
+	status int
+	log    []string // the end of its standard error
+}
+
+func (e stepError) Error() string {
+	switch len(e.log) {
+	case 0:
+		return fmt.Sprintf("%s exited with status %d", e.step, e.status)
+	case 1:
+		return e.log[0]
+	}
+	return "\n  " + strings.Join(e.log, "\n  ")
+}
 
 // shell is one SSH session in which a host runs the functions of the directory scripts. All steps share it, so ssh authenticates once and
 // a step costs one round trip. scripts/session.sh describes the protocol. It is safe for concurrent use.
@@ -48,6 +55,7 @@ type shell struct {
 	out    *bufio.Reader
 	mark   string
 	wait   func() error
+	abort  func()       // ends the session without waiting for the host
 	errors bytes.Buffer // of ssh and sudo; complete once wait has returned
 
 	hasResponded bool
@@ -71,6 +79,7 @@ func openShell(ctx context.Context, cmd *exec.Cmd) (*shell, error) {
 		return nil, err
 	}
 	s.in, s.out, s.wait = in, bufio.NewReader(out), sync.OnceValue(cmd.Wait)
+	s.abort = func() { _ = cmd.Process.Kill() }
 
 	var program strings.Builder
 	files, _ := fs.Glob(scripts, "scripts/*.sh")
@@ -104,7 +113,17 @@ func (s *shell) close() {
 	_ = s.wait()
 }
 
-// run calls a function or a program, and returns its standard output. An error has the end of its standard error.
+// withinLimit aborts the session if steps take longer than responseLimit.
+func (s *shell) withinLimit(steps func() error) error {
+	limit := time.AfterFunc(responseLimit, s.abort)
+	err := steps()
+	if !limit.Stop() {
+		return fmt.Errorf("%w: no response within %.0f s", errDisconnected, responseLimit.Seconds())
+	}
+	return err
+}
+
+// run calls a function or a program, and returns its standard output. If that fails, the error is a stepError.
 func (s *shell) run(words ...string) (string, error) { return s.request(words, nil, nil) }
 
 // stream is like run, but passes each line of standard error to log instead.
@@ -176,15 +195,10 @@ func (s *shell) readResult(step string, status, size int, log []string) (string,
 	if _, err := io.ReadFull(s.out, result); err != nil {
 		return "", s.disconnected()
 	}
-	switch {
-	case status == 0:
-		return string(result), nil
-	case len(log) == 0:
-		return "", fmt.Errorf("%s exited with status %d", step, status)
-	case len(log) == 1:
-		return "", errors.New(log[0])
+	if status != 0 {
+		return "", stepError{step, status, log}
 	}
-	return "", errors.New("\n  " + strings.Join(log, "\n  "))
+	return string(result), nil
 }
 
 // disconnected shows the output only if no step has run. It is then from a forced command, which may name the user to log in as.

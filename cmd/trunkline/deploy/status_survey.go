@@ -33,11 +33,11 @@ type survey struct {
 // surveyHosts handles each host on its own, so that one that is down or broken does not fail the others.
 func surveyHosts(ctx context.Context, f *file) (surveys []*survey) {
 	var running sync.WaitGroup
-	hangUp := dial(ctx, f.hosts, func(h *host, err error) bool {
+	hosts := connect(ctx, f, f.hosts, nil, func(h *host) bool {
 		v := &survey{host: h}
-		surveys, v.nodeID = append(surveys, v), "" // only a member has a node
+		surveys = append(surveys, v)
 		running.Go(func() {
-			v.err = cmp.Or(v.resolve(ctx), err) // the address tells whether an unreachable host has a copy of the database
+			v.err = cmp.Or(v.resolve(ctx), v.down) // the address tells whether an unreachable host has a copy of the database
 			if v.err == nil {
 				v.err = v.withinLimit(v.gather)
 			}
@@ -45,7 +45,7 @@ func surveyHosts(ctx context.Context, f *file) (surveys []*survey) {
 		return false
 	})
 	running.Wait()
-	hangUp()
+	hosts.close()
 	return surveys
 }
 
@@ -93,7 +93,10 @@ func parseStoreError(out string) string {
 	if out = strings.Join(strings.Fields(out), " "); out == "ok" {
 		return ""
 	}
-	cause, _, _ := strings.Cut(strings.TrimPrefix(out, "trunkline: "), "; check that PostgreSQL runs")
+	cause := strings.TrimPrefix(out, "trunkline: ")
+	if withoutAdvice, _, found := strings.CutLast(cause, "; "); found {
+		cause = withoutAdvice
+	}
 	return cmp.Or(cause, "it does not respond")
 }
 

@@ -9,8 +9,6 @@ import (
 	"strings"
 )
 
-var errInterrupted = errors.New("interrupted")
-
 // Target selects hosts of a live game. It does not check them, so it also works on a host that a deploy would reject.
 type Target struct {
 	File string // the path of deploy.yaml
@@ -19,51 +17,62 @@ type Target struct {
 	Warn func(message string)
 }
 
-// connect returns the selected hosts that respond, in the file's order, and warns of the others. It stops at a host for which isEnough,
-// if not nil, returns true. The caller must call hangUp, unless there is an error.
-func (t Target) connect(ctx context.Context, isEnough func(*host) bool) (found *fleet, hangUp func(), err error) {
+// connect returns the selected hosts that are up, with their nodes' IDs, and warns of the others. It stops at a host for which isEnough, if
+// not nil, returns true. The caller must close the fleet, unless there is an error.
+func (t Target) connect(ctx context.Context, isEnough func(*host) bool) (*fleet, error) {
 	f, err := readFile(t.File)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	lines := slices.DeleteFunc(slices.Clone(f.hosts), func(line hostLine) bool { return !line.isCalled(t.Host) })
 	byNodeID := t.Host != "" && len(lines) == 0 // which only the hosts know
 	if len(lines) == 0 {
 		lines = f.hosts
 	}
+	isSelected := func(h *host) bool { return !byNodeID || strings.EqualFold(h.nodeID, t.Host) }
 
-	found = &fleet{file: f}
-	failure := errors.New("no host is reachable; check your network and your SSH key")
-	var others []string
-	hangUp = dial(ctx, lines, func(h *host, err error) bool {
-		switch {
-		case ctx.Err() != nil:
-			found.hosts, failure = nil, errInterrupted
-		case err != nil && len(lines) == 1:
-			failure = h.wrap(err)
-		case err != nil:
-			t.Warn("skipping " + h.wrap(err).Error())
-		case byNodeID && !strings.EqualFold(h.nodeID, t.Host):
-			others = append(others, fmt.Sprintf("%s (%s)", h.nodeID, h))
-			failure = fmt.Errorf("no reachable host matches --host %.64q; choose from %s", t.Host, strings.Join(others, ", "))
-		default:
-			found.hosts = append(found.hosts, h)
-			return isEnough != nil && isEnough(h) || byNodeID
+	reached := connect(ctx, f, lines, nil, func(h *host) bool {
+		if h.down != nil {
+			return false
 		}
-		return false
+		h.identify()
+		return isSelected(h) && (isEnough != nil && isEnough(h) || byNodeID)
 	})
-	if len(found.hosts) == 0 {
-		hangUp()
-		return nil, nil, failure
+	if ctx.Err() != nil {
+		err = errInterrupted
+	} else {
+		err = reached.skipDown(t.Warn)
 	}
-	return found, hangUp, nil
+	selected := reached.where(isSelected)
+	if err == nil && len(selected.hosts) == 0 {
+		var others []string
+		for _, h := range reached.hosts {
+			others = append(others, fmt.Sprintf("%s (%s)", h.nodeID, h))
+		}
+		err = fmt.Errorf("no reachable host matches --host %.64q; choose from %s", t.Host, strings.Join(others, ", "))
+	}
+	if err != nil {
+		reached.close()
+		return nil, err
+	}
+	return selected, nil
+}
+
+// identify learns only the node's ID. If the node's settings are invalid, it uses the SSH name instead.
+func (h *host) identify() {
+	out, _ := h.run("identify_node") // only a lost connection fails, which the host's next step reports
+	facts := parseFacts(out)
+	h.nodeID = h.name
+	if config, err := parseNodeConfig(facts["config"]); err == nil {
+		h.nodeID = cmp.Or(config.text("node-id"), strings.ToLower(strings.TrimSpace(facts["hostname"])), h.name)
+	}
 }
 
 // choose is like connect, but returns the first host whose node is ready, or else one whose node is running. A host that the user has
 // named needs no node, because some commands repair a stopped one.
 func (t Target) choose(ctx context.Context) (chosen *host, hangUp func(), err error) {
 	var ready, running, named *host
-	_, hangUp, err = t.connect(ctx, func(h *host) bool {
+	hosts, err := t.connect(ctx, func(h *host) bool {
 		state, err := h.run("node_readiness")
 		switch {
 		case err != nil:
@@ -77,12 +86,14 @@ func (t Target) choose(ctx context.Context) (chosen *host, hangUp func(), err er
 		}
 		return ready != nil
 	})
-	chosen = cmp.Or(ready, running, named)
-	if chosen == nil && err == nil {
-		hangUp()
-		err = errors.New("no reachable host has a running node; see 'npm run logs -- --source node', or choose a host with --host")
+	if err != nil {
+		return nil, nil, err
 	}
-	return chosen, hangUp, err
+	if chosen = cmp.Or(ready, running, named); chosen == nil {
+		hosts.close()
+		return nil, nil, errors.New("no reachable host has a running node; see 'npm run logs -- --source node', or choose a host with --host")
+	}
+	return chosen, hosts.close, nil
 }
 
 func (h hostLine) isCalled(name string) bool {

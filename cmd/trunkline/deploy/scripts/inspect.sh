@@ -47,6 +47,7 @@ describe_host() {
   fact patroni systemctl is-enabled game-patroni
   fact etcd ls -d /var/lib/game-etcd/member
   fact restore ls /opt/game/restore
+  fact move ls /opt/game/move
   fact backups list_backups
   fact backup-days cat /etc/game/backups
   fact backup-age backup_age

@@ -74,12 +74,13 @@ reject_other_clusters() {
 # probe_store prints whether $database has the game's store: "found", "absent" or "unknown".
 probe_store() {
   use_newest_program
-  problem=$(timeout 60 trunkline store list --store "$database" --prefix game --limit 1 2>&1 >/dev/null) || case $problem in
-    *'not every room is readable'*) ;;
-    *'has neither rooms nor'* | *'no backend has used this database'*) echo absent; return ;;
-    *) echo unknown; return ;;
+  # It fails if the store is missing or a room is corrupt, but prints JSON in both cases.
+  list=$(timeout 60 trunkline store list --store "$database" --prefix game --limit 1 --json 2>/dev/null | tr -d ' \n') || true
+  case $list in
+    '') echo unknown ;;
+    '{"missing":true}') echo absent ;;
+    *) echo found ;;
   esac
-  echo found
 }
 
 # restore_rooms ASIDE

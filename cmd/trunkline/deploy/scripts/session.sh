@@ -2,7 +2,7 @@
 # Runs the functions of the other scripts on request. Bash reads all scripts and then the requests from standard input, so a secret in a
 # request reaches no command line as long as it is passed only to builtins.
 
-scratch=${1:-/var/tmp} # where the session has its temporary directory
+scratch=${1:-/var/tmp} # where the session has its temporary directory, unless that disk is full
 
 fail() { echo "$*" >&2; exit 1; }
 
@@ -17,6 +17,18 @@ write_file() {
   chmod "$2" "$1.new"
   sync "$1.new"
   mv "$1.new" "$1"
+}
+
+# is_full DIRECTORY succeeds if its file system has less than 16 MiB, or hardly any inodes.
+is_full() {
+  local blocks size inodes limit
+  read -r blocks size inodes limit < <(stat --file-system --format '%a %S %d %c' "$1" 2>/dev/null) || return 1
+  ((blocks * size < 16 << 20 || (limit > 0 && inodes < 100)))
+}
+
+# Prints a new temporary directory. /run is in memory, so it is small, but has space when the disk is full.
+make_work_directory() {
+  { ! is_full "$scratch" && mktemp -d "$scratch/game-deploy.XXXXXX" 2>/dev/null; } || mktemp -d /run/game-deploy.XXXXXX
 }
 
 work_directory() { echo "$work"; }
@@ -36,7 +48,7 @@ serve() {
   export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C
   umask 022
   trap '' HUP PIPE # a step must not stop halfway
-  work=$(mktemp -d "$scratch/game-deploy.XXXXXX") && cd / && exec 9>/run/game-deploy.lock || exit
+  work=$(make_work_directory) && cd / && exec 9>/run/game-deploy.lock || exit
   trap 'rm -rf "$work"' EXIT
 
   while read -r -t "$2" -a words; do

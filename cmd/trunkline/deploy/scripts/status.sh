@@ -18,13 +18,12 @@ survey_services() {
 # Trying the lock would make a rollback fail at that moment, so this looks for its holder. /proc/locks omits it in a container.
 is_locked() { grep -hs "^lock:.*:$(stat --format %i /run/game-deploy.lock) " /proc/[0-9]*/fdinfo/9; }
 
-# query_store URL prints "ok", or why the host cannot query the database. A host may lack psql, and its trunkline may be old. 'store list'
-# connects and reads one row before it checks --after, so an invalid cursor stops it before it scans the table.
+# query_store URL prints "ok", or why the host cannot query the database. A host may lack psql. No backend uses this prefix, so the probe
+# fails only if its query does.
 query_store() {
   [ -n "$1" ] || return 0
   use_database "$1"
-  problem=$(PGCONNECT_TIMEOUT=4 timeout 12 trunkline store list --store "$database" --prefix game --after '?' 2>&1) || true
-  if [[ $problem == *'invalid --after'* ]]; then echo ok; else echo "$problem"; fi
+  PGCONNECT_TIMEOUT=4 timeout 12 trunkline store probe --store "$database" --prefix game-status 2>&1 && echo ok
 }
 
 # describe_copy PORT prints the role of the host's PostgreSQL, and then the node of its synchronous standby.

@@ -89,7 +89,6 @@ export function openFailoverPool(driver, { servers, target, timeoutMs }, config)
     async #connectAndCheck() {
       if (!this.choice) throw new Error("the database's host has just failed");
       await super.connect();
-      // The deploy command looks for this message in a build.
       if (!this.choice.accepts(await sessionOf(this))) throw new Error(`${this.choice.host.name} no longer matches target_session_attrs=${target}`);
     }
   }
