@@ -108,12 +108,12 @@ func (s *Server) resolve(q *query) {
 		s.answerChallenge(q, name)
 	case label == "":
 		s.answerApex(q, v)
+	case v.regions[label]: // takes precedence over a node with the same name, because clients connect to it
+		s.answerWithNode(q, v, label)
 	case nameServer >= 0:
 		q.addAddresses(v.ns[nameServer].Addrs, longTTL)
 	case v.names[label] != nil: // a node's own name resolves even if the node is not ready
 		q.addAddresses(v.names[label].addrs(), ttl)
-	case v.regions[label]:
-		s.answerWithNode(q, v, label)
 	case v.wildcards[parent]:
 		s.answerWithNode(q, v, "")
 	}

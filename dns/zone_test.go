@@ -204,3 +204,16 @@ func TestWildcardsInsideTheZoneLeadToTheNearestNode(t *testing.T) {
 		}
 	}
 }
+
+func TestRegionKeepsItsNameIfANodeHasTheSame(t *testing.T) {
+	at := netip.MustParseAddr
+	for _, isNameServer := range []bool{false, true} {
+		w := startServer(t, config(), []Node{
+			{Name: "fra", Region: "fra", IPv4: at("192.0.2.1"), ServesDNS: isNameServer},
+			{Name: "fra-1", Region: "fra", IPv4: at("192.0.2.2"), ServesDNS: true, Ready: true},
+		})
+		if got := recordData(w.ask(t, newQuery("fra.play.example.com.", dns.TypeA), "udp").Answer); got != "192.0.2.2" {
+			t.Errorf("name server %v: the region resolves to %q, want its ready node", isNameServer, got)
+		}
+	}
+}
