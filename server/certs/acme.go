@@ -77,8 +77,7 @@ func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
 	return r.config
 }
 
-// NewACME returns an ACME client. The client serves a self-signed certificate until Run obtains a certificate from the ACME
-// server.
+// NewACME returns an ACME client, which has no certificates until Run loads or obtains them.
 func NewACME(cfg ACMEConfig) (*ACME, error) {
 	c := newCertTemplate("no certificate yet", time.Now())
 	c.DNSNames = cfg.Domains
@@ -318,6 +317,17 @@ func (a *ACME) certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
 		return nil
 	}
 	return pair
+}
+
+var errNotLoaded = errors.New("the certificates are not loaded yet, because the node is still joining its cluster")
+
+// temporaryCertificate returns the self-signed certificate. Until the stored certificates are loaded, it fails for a client that
+// requests a name, which would otherwise show a security warning. Liveness probes request none, and must succeed without a quorum.
+func (a *ACME) temporaryCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if hello.ServerName != "" && !chans.IsClosed(a.loaded) {
+		return nil, errNotLoaded
+	}
+	return a.temporaryCert, nil
 }
 
 // challengeConfig returns the TLS configuration that answers a TLS-ALPN-01 challenge, or nil for ordinary clients. It fails for a challenge

@@ -108,6 +108,7 @@ func startRejectedACME(t *testing.T, records func(server, name string) map[strin
 		}
 	})
 	testenv.Receive(t, w.requested, "the ACME server received no request")
+	testenv.Check(t, w.WaitLoaded(ctx))
 	return w
 }
 
@@ -139,6 +140,21 @@ func TestACMEFailureFallsBackToTemporaryCertificate(t *testing.T) {
 	}
 	if in := w.Certificates(); len(in) != 1 || !in[0].Expires.IsZero() {
 		t.Errorf("in use: %+v", in)
+	}
+}
+
+// A node reads its certificates only after it has joined. Until then, liveness probes by IP address must still succeed.
+func TestJoiningNodeServesNoTemporaryCertificateForAName(t *testing.T) {
+	acme, err := NewACME(ACMEConfig{Domains: []string{"edge.test"}, Table: &memoryTable{}, Log: discardLog})
+	testenv.Check(t, err)
+	config := ServerConfig(nil, acme)
+	for _, name := range []string{"edge.test", "app.test"} {
+		if _, err := handshake(t, config, name); err == nil {
+			t.Errorf("the handshake for %s succeeded", name)
+		}
+	}
+	if _, err := handshake(t, config, ""); err != nil {
+		t.Errorf("handshake without a name: %v", err)
 	}
 }
 

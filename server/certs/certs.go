@@ -38,7 +38,8 @@ type Reloader struct {
 	reloads, failed atomic.Uint64
 
 	mu        sync.Mutex     // held during a reload
-	fileInfos [2]fs.FileInfo // last observed state of the certificate and key files
+	loaded    [2]fs.FileInfo // the certificate and key files that are in use
+	attempted [2]fs.FileInfo // the files of the last reload
 }
 
 // isSameVersion reports whether a and b describe the same, unmodified file. It also compares file identity, because a
@@ -58,7 +59,7 @@ func Load(certFile, keyFile string, log *slog.Logger) (*Reloader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, err)
 	}
-	r.fileInfos = seen
+	r.loaded = seen
 	r.pair.Store(&pair)
 	return r, nil
 }
@@ -81,24 +82,29 @@ func (r *Reloader) stat() (out [2]fs.FileInfo, err error) {
 	return out, nil
 }
 
-// Reload reloads the files if they have changed, and reports whether it replaced the certificate. If the new files are
-// invalid, Reload returns an error and keeps the old certificate. Invalid files are skipped until they change again.
+// Reload reloads the files if they differ from those in use, and reports whether it replaced the certificate. If they are invalid or
+// unreadable, it returns an error and keeps the old certificate. Each call retries them, because a change of owner or mode does not
+// count as a modification.
 func (r *Reloader) Reload() (bool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	seen, err := r.stat()
-	if err != nil || slices.EqualFunc(seen[:], r.fileInfos[:], isSameVersion) {
+	if err != nil || slices.EqualFunc(seen[:], r.loaded[:], isSameVersion) {
 		return false, err
 	}
-	r.fileInfos = seen
+	isRetry := slices.EqualFunc(seen[:], r.attempted[:], isSameVersion)
+	r.attempted = seen
 
 	pair, err := readKeyPair(r.certFile, r.keyFile)
 	if err != nil {
-		r.failed.Add(1)
+		if !isRetry {
+			r.failed.Add(1)
+		}
 		return false, fmt.Errorf("reload certificate %s: %w", r.certFile, err)
 	}
 
+	r.loaded = seen
 	r.pair.Store(&pair)
 	r.reloads.Add(1)
 	return true, nil
@@ -121,6 +127,7 @@ func (r *Reloader) Run(ctx context.Context, ticks <-chan time.Time) error {
 			last = ""
 			r.log.Info("the certificate was replaced", "file", r.certFile)
 		case err == nil:
+			last = ""
 		case err.Error() != last:
 			last = err.Error()
 			r.log.Warn("keeping the previous certificate", "err", err)
@@ -225,7 +232,7 @@ func ServerConfig(files Source, acme *ACME) *tls.Config {
 			}
 		}
 		if files == nil {
-			return acme.temporaryCert, nil
+			return acme.temporaryCertificate(hello)
 		}
 		return files.GetCertificate(hello)
 	}

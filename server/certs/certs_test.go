@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 var discardLog = slog.New(slog.DiscardHandler)
@@ -109,6 +111,38 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("Run: %v", err)
+	}
+}
+
+// Repairing a file's owner or mode changes neither its size nor its modification time.
+func TestFailedReloadIsRetried(t *testing.T) {
+	dir := t.TempDir()
+	cert, key := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	writePair(t, cert, key)
+	r, err := Load(cert, key, discardLog)
+	testenv.Check(t, err)
+
+	renewed := writePair(t, cert, key)
+	valid, err := os.ReadFile(key)
+	testenv.Check(t, err)
+	modified := time.Now()
+	overwriteKey := func(content []byte) {
+		testenv.Check(t, os.WriteFile(key, content, 0o600))
+		testenv.Check(t, os.Chtimes(key, modified, modified))
+	}
+
+	overwriteKey([]byte(strings.Repeat("x", len(valid))))
+	for attempt := range 2 {
+		if err := (Files{r}).Reload(); err == nil {
+			t.Errorf("reload %d of an invalid key succeeded", attempt+1)
+		}
+	}
+	overwriteKey(valid)
+	if changed, err := r.Reload(); !changed || err != nil {
+		t.Errorf("reload after the repair: %v, %v", changed, err)
+	}
+	if string(servedCertificate(t, r)) != string(renewed) {
+		t.Error("the renewed certificate is not served")
 	}
 }
 
