@@ -56,6 +56,9 @@ type Live struct {
 	Backends []Backend   `json:"backends"` // the first MaxLiveBackends
 	Rooms    []Room      `json:"rooms"`    // up to MaxLiveRooms: failing and hung ones, and those with the most sessions
 
+	// Health is what GET /v1/problems returns for the stream's app, or for all apps. An app is missing until it has been judged.
+	Health []AppHealth `json:"health"`
+
 	Failures []LiveFailure `json:"failures"` // of the last five minutes, oldest first; the last one of each of MaxLiveFailures rooms
 	// ProcessProblems has the latest MaxLiveFailures kinds of trouble with the processes that agents run for rooms.
 	ProcessProblems []ProcessProblem `json:"processProblems,omitempty"`
