@@ -4,6 +4,9 @@ import "time"
 
 // RoomActivity holds a backend's measurements of one room: the ticks of its game loop, and the handler failures that it has survived.
 type RoomActivity struct {
+	// Kind is the room's kind, or "" for a room without one. It is nil if the SDK or the node is too old to report it.
+	Kind *string `json:"kind,omitempty"`
+
 	Ticks *RoomTicks `json:"ticks,omitempty"` // nil without a game loop
 	// SurvivedErrors counts the handler failures after which the room kept running, since the backend loaded the room. A failure
 	// that makes the backend release or refuse the room is recorded in an [Assignment] instead.

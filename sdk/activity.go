@@ -123,6 +123,7 @@ func (att *attachment) reportActivity(id wire.RoomID, epoch wire.Epoch) {
 	answer := tunnel.Measured{Room: id, Epoch: epoch}
 	if r := att.b.findRoom(id, epoch); r != nil {
 		activity := r.activity.measure(lease.Now())
+		activity.Kind, activity.KindKnown = r.Kind(), true
 		answer.Activity = &activity
 	}
 	att.sendNotice(answer)

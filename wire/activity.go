@@ -24,9 +24,13 @@ type Activity struct {
 	LastFunction string
 
 	// These count the unreliable messages that the backend has dropped under congestion since the room was loaded, and give the age of the
-	// last one. They are omitted if there is none.
+	// last one. They are omitted if there is none and nothing follows.
 	Dropped         uint64
 	SinceDropMicros uint64
+
+	// Kind is the room's kind, or empty for a room without one. It has a u8 length prefix. Older SDKs omit it, and KindKnown is then false.
+	Kind      string
+	KindKnown bool
 }
 
 const activitySize = 7 * 8
@@ -36,14 +40,31 @@ func (a *Activity) Append(dst []byte) []byte {
 	for _, field := range []uint64{a.IntervalMicros, a.Ticks, a.SpanMicros, a.BusyMicros, a.Errors, uint64(a.LastHandler), a.SinceLastMicros} {
 		dst = binary.BigEndian.AppendUint64(dst, field)
 	}
-	if name := CleanFunctionName(a.LastFunction); name != "" || a.Dropped > 0 {
-		dst = append(append(dst, byte(len(name))), name...)
+	hasDrops := a.Dropped > 0 || a.KindKnown
+	if a.LastFunction != "" || hasDrops {
+		dst = appendCleanName(dst, a.LastFunction)
 	}
-	if a.Dropped > 0 {
+	if hasDrops {
 		dst = binary.BigEndian.AppendUint64(dst, a.Dropped)
 		dst = binary.BigEndian.AppendUint64(dst, a.SinceDropMicros)
 	}
+	if a.KindKnown {
+		dst = appendCleanName(dst, a.Kind)
+	}
 	return dst
+}
+
+func appendCleanName(dst []byte, name string) []byte {
+	name = CleanFunctionName(name)
+	return append(append(dst, byte(len(name))), name...)
+}
+
+func cutCleanName(b []byte) (name string, rest []byte, found bool) {
+	if len(b) == 0 || int(b[0]) >= len(b) {
+		return "", nil, false
+	}
+	end := 1 + int(b[0])
+	return CleanFunctionName(string(b[1:end])), b[end:], true
 }
 
 // Decode parses a room's measurements, and ignores bytes after the known fields. It returns ErrField if b is too short, as it is for a room
@@ -58,15 +79,15 @@ func (a *Activity) Decode(b []byte) error {
 		Errors: field(4), LastHandler: Handler(min(field(5), math.MaxUint16)), SinceLastMicros: field(6),
 	}
 
-	rest := b[activitySize:]
-	if len(rest) == 0 || int(rest[0]) >= len(rest) {
+	var rest []byte
+	a.LastFunction, rest, _ = cutCleanName(b[activitySize:])
+	if len(rest) < 16 {
 		return nil
 	}
-	name, drops := rest[1:][:rest[0]], rest[1:][rest[0]:]
-	a.LastFunction = CleanFunctionName(string(name))
-	if len(drops) >= 16 && binary.BigEndian.Uint64(drops) > 0 {
-		a.Dropped = binary.BigEndian.Uint64(drops)
-		a.SinceDropMicros = binary.BigEndian.Uint64(drops[8:])
+	if binary.BigEndian.Uint64(rest) > 0 {
+		a.Dropped = binary.BigEndian.Uint64(rest)
+		a.SinceDropMicros = binary.BigEndian.Uint64(rest[8:])
 	}
+	a.Kind, _, a.KindKnown = cutCleanName(rest[16:])
 	return nil
 }

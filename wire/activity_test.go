@@ -58,6 +58,20 @@ func TestActivityCarriesDroppedMessagesAfterTheName(t *testing.T) {
 	}
 }
 
+func TestActivityCarriesTheKindLast(t *testing.T) {
+	for kind, suffix := range map[string]string{"": "00", "match": "056d61746368"} {
+		want := Activity{Kind: kind, KindKnown: true}
+		encoded := want.Append(nil)
+		if got := hex.EncodeToString(encoded[activitySize:]); got != "00"+strings.Repeat("00", 16)+suffix {
+			t.Errorf("encoded as %s", got)
+		}
+		var got Activity
+		if err := got.Decode(encoded); err != nil || got != want {
+			t.Errorf("decoded as %+v, %v", got, err)
+		}
+	}
+}
+
 func FuzzActivity(f *testing.F) {
 	golden, _ := hex.DecodeString(goldenActivity)
 	f.Add(golden)

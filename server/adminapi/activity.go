@@ -19,6 +19,9 @@ func describeActivity(a *wire.Activity, now time.Time) *admin.RoomActivity {
 		return now.Add(-time.Duration(min(micros, math.MaxInt64/1000)) * time.Microsecond).UTC()
 	}
 	out := &admin.RoomActivity{SurvivedErrors: a.Errors, DroppedMessages: a.Dropped}
+	if a.KindKnown {
+		out.Kind = &a.Kind
+	}
 	if a.Dropped > 0 {
 		out.LastDropAt = ago(a.SinceDropMicros)
 	}

@@ -80,7 +80,7 @@ export class SurvivedErrors {
 
 /**
  * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker, its
- * survived exceptions and its dropped messages. The body is empty if the backend does not have the room.
+ * survived exceptions, its dropped messages and its kind. The body is empty if the backend does not have the room.
  * @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room]
  */
 export function reportActivity(tunnel, question, room) {
@@ -90,12 +90,19 @@ export function reportActivity(tunnel, question, room) {
 
 /** @param {RoomState} room */
 function encodeActivity(room) {
-  const parts = [encodeFields(measure(room))];
-  const name = Buffer.from(room.failures.survived.lastFunction);
   const { count, at } = room.dropped;
-  if (name.length || count) parts.push(Buffer.of(name.length), name);
-  if (count) parts.push(encodeFields([count, micros(performance.now() - at)]));
-  return Buffer.concat(parts);
+  return Buffer.concat([
+    encodeFields(measure(room)),
+    encodeName(room.failures.survived.lastFunction),
+    encodeFields([count, count && micros(performance.now() - at)]),
+    encodeName(room.kind.name),
+  ]);
+}
+
+/** @param {string} name */
+function encodeName(name) {
+  const bytes = Buffer.from(name);
+  return Buffer.concat([Buffer.of(bytes.length), bytes]);
 }
 
 /** @param {number[]} fields */

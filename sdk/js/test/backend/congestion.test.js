@@ -75,5 +75,5 @@ test("a room's activity counts its dropped messages", async () => {
   receive(open);
   await until(() => isSent === false);
   receive({ type: TRACE, size: ASK_ACTIVITY });
-  assert.equal(frames.at(-1).user.subarray(7 * 8).toString("hex"), "00" + "0000000000000001" + "0000000000000000");
+  assert.equal(frames.at(-1).user.subarray(7 * 8).toString("hex"), "00" + "0000000000000001" + "0000000000000000" + "00");
 });

@@ -77,7 +77,7 @@ test("an exception counts once, under the innermost function's cleaned name", as
   assert.deepEqual(traces(FAILING), ["in??s"]);
   assert.match(lines[0], /exception in in\?\?s: Error: game data/);
   const activity = Buffer.from(traces(ACTIVITY)[0], "latin1");
-  assert.deepEqual([activity.readBigUInt64BE(32), activity.readBigUInt64BE(40), activity.toString("utf8", 56)], [3n, 9n, "\x05in??s"]);
+  assert.deepEqual([activity.readBigUInt64BE(32), activity.readBigUInt64BE(40), activity.toString("utf8", 56, 62)], [3n, 9n, "\x05in??s"]);
 });
 
 test("a failed load names its function", async () => {
