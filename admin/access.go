@@ -23,6 +23,7 @@ type Caller struct {
 	ReadOnly bool   // whether a share link grants the access
 
 	fingerprint string // of the app secret that grants the access, or the ID of the share link
+	login       string // ID of the browser's login, if LoggedIn
 }
 
 // UsesSecret reports whether the caller's access comes from the app secret with this SHA-256 hash.
@@ -106,7 +107,7 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	if caller, _, ok := s.callerByShare(string(bearer)); ok {
 		return caller, nil
 	}
-	if caller, ok := s.callerByCookie(r); ok {
+	if caller, _, ok := s.callerByCookie(r); ok {
 		return caller, nil
 	}
 

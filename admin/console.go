@@ -43,7 +43,7 @@ func (s *Server) addConsoleRoutes() {
 	s.handle(routeLive, s.serveLive)
 	s.handle(routeCodes, s.endpointHandler(s.createLoginCode))
 	s.handlePublic("POST /v1/console/login", s.serveLogin)
-	s.handlePublic("DELETE /v1/console/login", serveLogout)
+	s.handlePublic("DELETE /v1/console/login", s.serveLogout)
 	for name, content := range s.cfg.ConsoleFiles {
 		route := "GET /" + name
 		if name == "index.html" {
@@ -78,7 +78,10 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
 	}
 	defer s.streams.release(owner)
 
-	live, err := s.cfg.NextLive(r.Context(), app, time.Time{})
+	ctx, release := s.loginStreams.add(r.Context(), CallerOf(r).login)
+	defer release()
+
+	live, err := s.cfg.NextLive(ctx, app, time.Time{})
 	if err != nil {
 		s.writeError(w, r, err)
 		return
@@ -86,11 +89,11 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
 
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise delay the events
-	for err == nil && r.Method != http.MethodHead {
+	for err == nil && ctx.Err() == nil && r.Method != http.MethodHead {
 		if again, err := s.authorize(r); err != nil || CallerOf(again) != CallerOf(r) || writeEvent(w, live) != nil {
 			return
 		}
-		live, err = s.cfg.NextLive(r.Context(), app, live.Samples[len(live.Samples)-1].Time)
+		live, err = s.cfg.NextLive(ctx, app, live.Samples[len(live.Samples)-1].Time)
 	}
 }
 

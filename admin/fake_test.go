@@ -3,11 +3,13 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -27,6 +29,8 @@ type fakeNode struct {
 	app        wire.AppID // the only app
 	cookieKeys [][]byte
 	unshared   bool
+	logouts    sync.Map // by login ID
+	noQuorum   bool     // whether recording a logout fails
 
 	peer      *Server // receives the requests that are forwarded to n2
 	forwarded []string
@@ -45,6 +49,12 @@ func (f *fakeNode) config() Config {
 		CookieKeys:  func() [][]byte { return f.cookieKeys },
 		HasShare:    func(string, string) bool { return !f.unshared },
 		AppRoutes:   []string{"GET /v1/rooms"},
+
+		RecordLogout: f.recordLogout,
+		HasLoggedOut: func(login string) bool {
+			_, ok := f.logouts.Load(login)
+			return ok
+		},
 		Snapshot: func(w io.Writer) error {
 			_, err := io.Copy(w, strings.NewReader(f.snapshot))
 			return cmp.Or(err, f.failure)
@@ -62,6 +72,14 @@ func (f *fakeNode) config() Config {
 			},
 		},
 	}
+}
+
+func (f *fakeNode) recordLogout(_ context.Context, logout Logout) error {
+	if f.noQuorum {
+		return errors.New("no leader")
+	}
+	f.logouts.Store(logout.Login, logout)
+	return nil
 }
 
 func (f *fakeNode) forward(ctx context.Context, node, path string) (int, []byte, error) {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/system/usertext"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -32,11 +33,11 @@ type loginCodes struct {
 
 type pendingLogin struct {
 	app     string
-	cookie  string // signed in advance, so that revoking a credential also revokes its unused codes
+	grant   string // the signed caller, so that revoking a credential also revokes its unused codes
 	expires time.Time
 }
 
-func (c *loginCodes) issue(app, cookie string) (LoginCode, error) {
+func (c *loginCodes) issue(app, grant string) (LoginCode, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -56,11 +57,11 @@ func (c *loginCodes) issue(app, cookie string) (LoginCode, error) {
 		c.byHash = make(map[[sha256.Size]byte]pendingLogin)
 	}
 	code := LoginCode{Code: rand.Text(), App: app, Expires: now.Add(codeLifetime)}
-	c.byHash[sha256.Sum256([]byte(code.Code))] = pendingLogin{app, cookie, code.Expires}
+	c.byHash[sha256.Sum256([]byte(code.Code))] = pendingLogin{app, grant, code.Expires}
 	return code, nil
 }
 
-func (c *loginCodes) redeem(code string) (cookie string, err error) {
+func (c *loginCodes) redeem(code string) (grant string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	hash := sha256.Sum256([]byte(code))
@@ -69,89 +70,113 @@ func (c *loginCodes) redeem(code string) (cookie string, err error) {
 	if !ok || time.Now().After(login.expires) {
 		return "", unauthorized.Errorf("log in: the code has expired, was already used or is for another node; run 'trunkline console' again")
 	}
-	return login.cookie, nil
+	return login.grant, nil
 }
 
 func (s *Server) createLoginCode(r *http.Request) (any, error) {
 	caller := CallerOf(r)
-	code, err := s.codes.issue(caller.App, s.newCookie(caller))
+	code, err := s.codes.issue(caller.App, s.sign(caller, time.Now().Add(cookieLifetime)))
 	return Created{code}, err
 }
 
 func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request) {
-	cookie, lifetime, err := s.logIn(r)
+	caller, expires, err := s.checkLoginRequest(r)
 	if err != nil {
 		s.writeError(w, r, err)
 		return
 	}
-	writeCookie(w, r, cookie, int(math.Ceil(lifetime.Seconds())))
+
+	// A browser keeps its login ID until it logs out. The logout then also ends the streams that it opened with earlier cookies.
+	caller.login = rand.Text()
+	if previous, _, ok := s.callerByCookie(r); ok {
+		caller.login = previous.login
+	}
+	setCookie(w, r, s.sign(caller, expires), int(math.Ceil(time.Until(expires).Seconds())))
+	w.WriteHeader(http.StatusNoContent)
 }
 
-func serveLogout(w http.ResponseWriter, r *http.Request) { writeCookie(w, r, "", -1) }
-
-func (s *Server) logIn(r *http.Request) (cookie string, lifetime time.Duration, err error) {
+// checkLoginRequest verifies the credential in a [LoginRequest], and returns the rights and the expiry of the login that it grants.
+func (s *Server) checkLoginRequest(r *http.Request) (caller Caller, expires time.Time, err error) {
 	var req LoginRequest
 	if err := Decode(r, &req); err != nil {
-		return "", 0, err
+		return Caller{}, expires, err
 	}
 
+	expires = time.Now().Add(cookieLifetime)
 	switch req {
 	case LoginRequest{}:
 	case LoginRequest{Code: req.Code}:
-		cookie, err = s.codes.redeem(req.Code)
-		return cookie, cookieLifetime, err
+		caller, err = s.callerByCode(req.Code)
+		return caller, expires, err
 	case LoginRequest{AppSecret: req.AppSecret}:
-		if caller, ok := s.callerBySecret(wire.Secret(req.AppSecret)); ok {
-			return s.newCookie(caller), cookieLifetime, nil
+		// A pasted secret often has a space or a line break at one end.
+		for _, secret := range []string{req.AppSecret, usertext.Trim(req.AppSecret)} {
+			if caller, ok := s.callerBySecret(wire.Secret(secret)); ok {
+				return caller, expires, nil
+			}
 		}
-		return "", 0, unauthorized.Errorf("log in: no app has this secret; use the secret with which the app's backends connect")
+		return Caller{}, expires, unauthorized.Errorf("log in: no app has this secret; use the secret with which the app's backends connect")
 	case LoginRequest{Share: req.Share}:
-		if _, expires, ok := s.callerByShare(req.Share); ok {
-			return req.Share, time.Until(expires), nil // the token is the cookie, so both end together
+		if caller, linkExpires, ok := s.callerByShare(req.Share); ok {
+			return caller, linkExpires, nil
 		}
-		return "", 0, errShareEnded
+		return Caller{}, expires, errShareEnded
 	}
-	return "", 0, BadRequest.Errorf("log in: the request needs exactly one credential; set 'code', 'appSecret' or 'share'")
+	return Caller{}, expires, BadRequest.Errorf("log in: the request needs exactly one credential; set 'code', 'appSecret' or 'share'")
 }
 
-func writeCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
+func (s *Server) callerByCode(code string) (Caller, error) {
+	grant, err := s.codes.redeem(code)
+	if err != nil {
+		return Caller{}, err
+	}
+	caller, _, ok := s.verify(grant)
+	if !ok {
+		return Caller{}, unauthorized.Errorf("log in: the token or secret that created the code was replaced; run 'trunkline console' again")
+	}
+	return caller, nil
+}
+
+func setCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true, SameSite: http.SameSiteStrictMode,
 		// The cookie is Secure if the browser uses HTTPS. The Origin header shows that even behind a proxy that terminates TLS.
 		Secure: strings.HasPrefix(r.Header.Get("Origin"), "https://"),
 	})
-	w.WriteHeader(http.StatusNoContent)
 }
 
-// newCookie returns the signed value of a console login's cookie, which is valid for cookieLifetime. Its form is
-// EXPIRY.APP.FINGERPRINT.MAC, where the app and the fingerprint of its secret are empty for an operator.
-func (s *Server) newCookie(caller Caller) string {
-	return s.signCookie(s.cfg.CookieKeys()[0], caller, time.Now().Add(cookieLifetime).Unix())
+// sign returns a login's cookie, EXPIRY.APP.FINGERPRINT.LOGIN.MAC, or for a caller without a login ID the token
+// EXPIRY.APP.FINGERPRINT.MAC. The app and the fingerprint are empty for an operator.
+func (s *Server) sign(caller Caller, expires time.Time) string {
+	return s.signWithKey(s.cfg.CookieKeys()[0], caller, expires.Unix())
 }
 
-// signCookie returns the value of a login cookie: the expiry, the caller's app and fingerprint, and their HMAC. The HMAC also covers the
-// admin token, so that replacing the token ends all logins.
-func (s *Server) signCookie(key []byte, caller Caller, expiry int64) string {
+// signWithKey also covers the admin token with the HMAC, so that replacing the token ends all logins.
+func (s *Server) signWithKey(key []byte, caller Caller, expiry int64) string {
 	claims := fmt.Sprintf("%d.%s.%s.", expiry, caller.App, caller.fingerprint)
+	if caller.login != "" {
+		claims += caller.login + "."
+	}
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(claims + string(*s.token.Load())))
 	return fmt.Sprintf("%s%x", claims, mac.Sum(nil))
 }
 
-func (s *Server) callerByCookie(r *http.Request) (caller Caller, ok bool) {
+func (s *Server) callerByCookie(r *http.Request) (caller Caller, expires time.Time, ok bool) {
 	cookie, err := r.Cookie(cookieName)
 	if err != nil {
-		return Caller{}, false
+		return Caller{}, expires, false
 	}
-	caller, _, ok = s.verifyCookie(cookie.Value)
+	caller, expires, ok = s.verify(cookie.Value)
 	caller.LoggedIn = true
-	return caller, ok
+	return caller, expires, ok && caller.login != "" && !s.cfg.HasLoggedOut(caller.login)
 }
 
-func (s *Server) verifyCookie(value string) (caller Caller, expires time.Time, ok bool) {
-	fields := strings.SplitN(value, ".", 4)
+// verify checks a result of sign, and that its credential is still valid.
+func (s *Server) verify(value string) (caller Caller, expires time.Time, ok bool) {
+	fields := strings.SplitN(value, ".", 5)
 	expiry, err := strconv.ParseInt(fields[0], 10, 64)
-	if err != nil || len(fields) != 4 || time.Now().Unix() >= expiry {
+	if err != nil || len(fields) < 4 || time.Now().Unix() >= expiry {
 		return Caller{}, expires, false
 	}
 
@@ -162,8 +187,11 @@ func (s *Server) verifyCookie(value string) (caller Caller, expires time.Time, o
 	} else if fingerprint, err := wire.ParseAppID(fields[2]); err == nil {
 		caller, ok = s.callerByFingerprint(fingerprint)
 	}
+	if len(fields) == 5 {
+		caller.login = fields[3]
+	}
 
 	return caller, time.Unix(expiry, 0), ok && slices.ContainsFunc(s.cfg.CookieKeys(), func(key []byte) bool {
-		return hmac.Equal([]byte(value), []byte(s.signCookie(key, caller, expiry)))
+		return hmac.Equal([]byte(value), []byte(s.signWithKey(key, caller, expiry)))
 	})
 }

@@ -37,10 +37,10 @@ func newCode(t testing.TB, s *Server, bearer string) LoginRequest {
 }
 
 // postLogin returns empty strings if the login fails.
-func postLogin(s *Server, req LoginRequest) (cookie, attributes string) {
+func postLogin(s *Server, req LoginRequest, cookies ...string) (cookie, attributes string) {
 	body, _ := json.Marshal(req)
 	r := httptest.NewRequest("POST", "/v1/console/login", strings.NewReader(string(body)))
-	r.Header = http.Header{"Content-Type": {"application/json"}, "Origin": {"https://" + r.Host}}
+	r.Header = http.Header{"Content-Type": {"application/json"}, "Origin": {"https://" + r.Host}, "Cookie": cookies}
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)
 	cookie, attributes, _ = strings.Cut(w.Header().Get("Set-Cookie"), "; ")
@@ -96,6 +96,22 @@ func TestLoginEnds(t *testing.T) {
 	})
 }
 
+func TestLoginIgnoresWhitespaceAroundASecret(t *testing.T) {
+	s := newConsoleServer(t, newFakeNode())
+	if cookie, _ := postLogin(s, LoginRequest{AppSecret: " " + appSecret + "\t\n"}); !acceptsCookie(s, cookie) {
+		t.Error("the login failed")
+	}
+}
+
+func TestCodeEndsWithItsCredential(t *testing.T) {
+	s := newConsoleServer(t, newFakeNode())
+	code := newCode(t, s, goodToken)
+	_ = s.SetToken(goodToken + "2")
+	if cookie, _ := postLogin(s, code); cookie != "" {
+		t.Error("the code of a replaced token works")
+	}
+}
+
 func TestAlteredCookieIsRejected(t *testing.T) {
 	f := newFakeNode()
 	s := newConsoleServer(t, f)
@@ -114,6 +130,7 @@ func FuzzCookie(f *testing.F) {
 	s := newConsoleServer(f, newFakeNode())
 	f.Add("99999999999...")
 	f.Add("99999999999..share-1.00")
+	f.Add("99999999999...LOGIN.00")
 	f.Add(fmt.Sprintf("99999999999.%s.%[1]s.00", wire.AppIDOf(appSecret)))
 	f.Fuzz(func(t *testing.T, value string) {
 		if w := serveRequest(s, "GET", "/v1/rooms", "Cookie", cookieName+"="+value); w.Code != http.StatusUnauthorized {

@@ -75,6 +75,10 @@ type Config struct {
 	IsListed func(app string) bool
 	// HasShare reports whether the app has a share link with the ID that was passed to [Server.SignShare].
 	HasShare func(app, id string) bool
+	// RecordLogout makes HasLoggedOut report the logout's login on every node.
+	RecordLogout func(context.Context, Logout) error
+	// HasLoggedOut reports whether the console login with this ID has ended.
+	HasLoggedOut func(login string) bool
 	// CookieKeys returns the keys of login cookies. The first key signs, and all keys verify.
 	CookieKeys func() [][]byte
 	// ConsoleFiles holds the console's files by name. The server serves them without authentication.
@@ -119,6 +123,7 @@ type Server struct {
 	registry       *prometheus.Registry
 	codes          loginCodes
 	streams        streamCounts
+	loginStreams   loginStreams
 	protected      ratelimit.Quota[bool] // running requests, by whether an app has sent them
 }
 

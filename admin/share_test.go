@@ -64,8 +64,11 @@ func TestAlteredShareLinkIsRejected(t *testing.T) {
 			t.Errorf("accepted alteration %d", i)
 		}
 	}
-	cookie := s.newCookie(Caller{})
-	if renewed, _ := postLogin(s, LoginRequest{Share: cookie}); renewed != "" || acceptsBearer(s, cookie) {
-		t.Error("an operator's cookie works as a share link")
+	for name, req := range map[string]LoginRequest{"an operator": newCode(t, s, goodToken), "a share link": {Share: token}} {
+		cookie, _ := postLogin(s, req)
+		value := strings.TrimPrefix(cookie, cookieName+"=")
+		if renewed, _ := postLogin(s, LoginRequest{Share: value}); cookie == "" || renewed != "" || acceptsBearer(s, value) {
+			t.Errorf("the cookie of %s is missing, or works as a share link", name)
+		}
 	}
 }

@@ -2,13 +2,16 @@ package server
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
@@ -73,5 +76,53 @@ func TestPlaygroundURL(t *testing.T) {
 		if got := n.playgroundURL(httptest.NewRequest("GET", "http://"+tc.host, nil)); got != tc.want {
 			t.Errorf("got %s, want %s", got, tc.want)
 		}
+	}
+}
+
+// logIn returns the request header of a new login.
+func logIn(t *testing.T, n *node, field, value string) http.Header {
+	t.Helper()
+	status, header, body := callAdmin(t, n, "POST /v1/console/login", http.Header{}, `{"`+field+`": "`+value+`"}`)
+	if status != http.StatusNoContent {
+		t.Fatalf("log in: status %d: %s", status, body)
+	}
+	cookie, _, _ := strings.Cut(header.Get("Set-Cookie"), ";")
+	return http.Header{"Cookie": {cookie}}
+}
+
+func logInAsOperator(t *testing.T, n *node, c *admin.Client) http.Header {
+	code, err := c.CreateLoginCode(t.Context())
+	harness.Check(t, err)
+	return logIn(t, n, "code", code.Code)
+}
+
+// Logouts share the table's records with certificates, so they are bounded, and apps cannot keep an operator from logging out.
+func TestLogoutsAreBounded(t *testing.T) {
+	const logoutRecords, maxPerCredential, maxLogouts = "logouts", 64, 192
+	const token = "the token of the operator"
+	n, c := startNode(t)
+	harness.Check(t, n.api.Port.SetToken(token))
+	c = c.WithToken(token)
+	harness.Check(t, n.cluster.PutRecord(t.Context(), logoutRecords+"/EXPIRED", []byte("1 ")))
+	logsOut := func(login http.Header) bool {
+		status, _, _ := callAdmin(t, n, "DELETE /v1/console/login", login, "")
+		afterward, _, _ := callAdmin(t, n, "GET /v1/viewer", login, "")
+		return status == http.StatusNoContent && afterward == http.StatusUnauthorized
+	}
+
+	for i, want := range []int{maxPerCredential, maxPerCredential, maxPerCredential, 0} {
+		app, count := createApp(t, c, fmt.Sprint("game", i)), 0
+		for count <= maxPerCredential && logsOut(logIn(t, n, "appSecret", app.Secret)) {
+			count++
+		}
+		if count != want {
+			t.Errorf("app %d logged out %d times, want %d", i, count, want)
+		}
+	}
+	if !logsOut(logInAsOperator(t, n, c)) {
+		t.Error("an operator cannot log out")
+	}
+	if records := n.cluster.Records(logoutRecords); len(records) != maxLogouts+1 || slices.Contains(records, logoutRecords+"/EXPIRED") {
+		t.Errorf("the table has %d logouts, or an expired one", len(records))
 	}
 }

@@ -141,6 +141,8 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 	cfg.NextLive = a.nextLive
 	cfg.AppBySecret = node.appBySecret
 	cfg.HasShare = node.hasShare
+	ended := &logouts{cluster: c}
+	cfg.RecordLogout, cfg.HasLoggedOut = ended.record, ended.has
 	cfg.CookieKeys = c.Secrets().CookieKeys
 	cfg.IsListed = func(app string) bool { return IsListed(c.Table(), app) }
 
