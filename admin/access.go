@@ -138,7 +138,7 @@ func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
 }
 
 // checkRoute returns an error unless the caller may use the route. The admin token opens every route, and an operator's login cookie
-// mainly the reading ones. An app may use only Config.AppRoutes, the live stream and, unless it is logged in, the login codes, so a new
+// the console's. An app may use only Config.AppRoutes, the live stream and, unless it is logged in, the login codes, so a new
 // route is closed to apps. A share link may only read the live stream and Config.AppRoutes, except for the inspector.
 func (s *Server) checkRoute(caller Caller, route string) error {
 	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
@@ -154,8 +154,8 @@ func (s *Server) checkRoute(caller Caller, route string) error {
 		return nil
 	case caller.App != "":
 		return forbidden.Errorf("authorize request: an app's secret does not grant access to this endpoint; use the admin token")
-	case caller.LoggedIn && route != "" && !isRead && !strings.HasPrefix(route, "POST /v1/dev/"):
-		// An operator's login cookie is refused here, so it cannot create secrets or invites, or change the cluster. Browsers send a
+	case caller.LoggedIn && route != "" && !isRead && !isConsoleAction(route):
+		// An operator's login cookie is refused here, so it cannot create secrets or invites, or remove nodes. Browsers send a
 		// cookie to every port of a host, so a cookie leaks more easily than the admin token.
 		return forbidden.Errorf("authorize request: a console login does not grant access to this endpoint; use the admin token")
 	}

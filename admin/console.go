@@ -39,6 +39,15 @@ var originPattern = regexp.MustCompile(`^https?://[\w.-]+(:\d+)?`)
 // which maps .js to text/plain on some Windows machines.
 var contentTypes = map[string]string{".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8"}
 
+// isConsoleAction reports whether an operator's login may use a route that changes the cluster and is closed to apps.
+func isConsoleAction(route string) bool {
+	switch route {
+	case "POST /v1/rooms/{room}/move", "POST /v1/drain", "POST /v1/members/{node}/drain":
+		return true
+	}
+	return strings.HasPrefix(route, "POST /v1/dev/")
+}
+
 func (s *Server) addConsoleRoutes() {
 	s.handle(routeLive, s.serveLive)
 	s.handle(routeCodes, s.endpointHandler(s.createLoginCode))

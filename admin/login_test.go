@@ -139,7 +139,7 @@ func FuzzCookie(f *testing.F) {
 	})
 }
 
-func TestOperatorCookieCannotChangeTheCluster(t *testing.T) {
+func TestOperatorCookieCannotCreateCredentials(t *testing.T) {
 	s := newConsoleServer(t, newFakeNode())
 	cookie, _ := postLogin(s, newCode(t, s, goodToken))
 	for route, want := range map[string]int{"GET /v1/status": 200, "POST /v1/apps": 403, "GET /v1/snapshot": 403, routeCodes: 403} {

@@ -126,3 +126,27 @@ func TestLogoutsAreBounded(t *testing.T) {
 		t.Errorf("the table has %d logouts, or an expired one", len(records))
 	}
 }
+
+// consoleActions repeats the routes beyond appRoutes that an operator's cookie may write to, so that none opens by mistake.
+var consoleActions = []string{"POST /v1/rooms/{room}/move", "POST /v1/drain", "POST /v1/members/{node}/drain"}
+
+func TestOperatorCookieWritesOnlyWhatTheConsoleDoes(t *testing.T) {
+	n, c := startNode(t)
+	login := logInAsOperator(t, n, c)
+	for _, route := range slices.DeleteFunc(n.api.Port.Routes(), publicRoute.MatchString) {
+		if strings.HasPrefix(route, "GET ") {
+			continue
+		}
+		want := slices.Contains(consoleActions, route) || slices.Contains(appRoutes, route) || strings.HasPrefix(route, "POST /v1/dev/")
+		request := fillRoute(route, appA.String(), "1")
+		if status, _, _ := callAdmin(t, n, request, login, ""); want == (status == http.StatusForbidden) {
+			t.Errorf("%s: status %d, want access: %t", route, status, want)
+		}
+
+		fromOtherPort := login.Clone() // a browser sends the cookie with such a request
+		fromOtherPort.Set("Sec-Fetch-Site", "same-site")
+		if status, _, _ := callAdmin(t, n, request, fromOtherPort, ""); status != http.StatusForbidden {
+			t.Errorf("%s from another origin: status %d, want 403", route, status)
+		}
+	}
+}
