@@ -116,6 +116,7 @@ func (n *Node) openPort() error {
 		methodSilence.Handler(n.leader.answerSilence),
 		methodRemove.Handler(n.leader.handleRemove),
 		methodReach.Answer(n.reachedNodes),
+		methodCallback.Handler(n.handleCallback),
 		methodKeys.Handler(n.Rotation.handle),
 		methodStatus.Answer(func(context.Context, struct{}) NodeStatus { return n.OwnStatus() }),
 	)

@@ -313,7 +313,7 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 }
 
 // acceptGrant marks the node as admitted, saves the leader's join response in the state file, and starts the replica if necessary. It then
-// starts the tasks that renew the granted lease, complete the membership, and log each expiry of the lease.
+// starts the tasks that renew the granted lease, complete the membership, verify the node's address, and log each expiry of the lease.
 func (j *joiner) acceptGrant(ctx context.Context, resp *joinResponse) error {
 	n := j.node
 	j.admitted = true
@@ -336,6 +336,7 @@ func (j *joiner) acceptGrant(ctx context.Context, resp *joinResponse) error {
 	// Start renewing at once, because the lease could otherwise expire while the replica catches up with the log.
 	j.spawn(func(ctx context.Context) error { return n.keeper.renewLoop(ctx, resp.Lease) })
 	j.spawn(func(ctx context.Context) error { return n.becomeMember(ctx, resp.Lease) })
+	j.spawn(func(ctx context.Context) error { return n.verifyAddress(ctx, resp.Lease) })
 	j.spawn(func(ctx context.Context) error {
 		if err := n.WaitJoined(ctx); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // RPC methods that this package serves.
@@ -19,6 +20,8 @@ var (
 	methodReach   = rpc.Method[struct{}, []string]{Name: "reach"}
 	methodSilence = rpc.Method[uint64, time.Duration]{Name: "silence"}
 	methodRemove  = rpc.Method[removeRequest, struct{}]{Name: "remove"}
+
+	methodCallback = rpc.Method[wire.LeaseID, string]{Name: "callback"}
 )
 
 // Error codes that this package's RPC handlers return.

@@ -32,6 +32,8 @@ type nodeState struct {
 
 	Stopped wire.LeaseID `json:"stopped,omitempty"` // the last lease under which the node has announced a stop
 
+	ReachedAddr string `json:"reached_addr,omitempty"` // the node port address at which a peer last reached this node
+
 	Peers map[string]peerState `json:"peers,omitempty"` // by node ID
 }
 

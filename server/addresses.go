@@ -8,10 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/internal/network/ipv6"
@@ -121,7 +123,8 @@ func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 // it is the gossip port, and the node port is the next one.
 func (s *Config) advertisedAddrs(ctx context.Context, boundGossip, boundNode string) (gossip, node string, err error) {
 	if s.AdvertiseAddr == "" {
-		local, err := machineAddrs()
+		interfaces, err := machineInterfaces()
+		local := advertisableAddrs(interfaces, cluster.ReachedAddr(s.DataDir))
 		return dialableAddr(boundGossip, local), dialableAddr(boundNode, local), err
 	}
 
@@ -145,18 +148,66 @@ func portOf(addr string) string {
 	return port
 }
 
-func machineAddrs() ([]netip.Addr, error) {
-	list, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, fmt.Errorf("list interface addresses: %w", err)
+func machineAddrs() (addrs []netip.Addr, err error) {
+	interfaces, err := machineInterfaces()
+	for _, each := range interfaces {
+		addrs = append(addrs, each.addr)
 	}
-	var out []netip.Addr
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out = append(out, p.Addr())
+	return addrs, err
+}
+
+// interfaceAddr is an IP address of this machine, with the name of its network interface.
+type interfaceAddr struct {
+	name string
+	addr netip.Addr
+}
+
+func machineInterfaces() ([]interfaceAddr, error) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, fmt.Errorf("list network interfaces: %w", err)
+	}
+
+	var out []interfaceAddr
+	for _, each := range interfaces {
+		addrs, err := each.Addrs()
+		if err != nil {
+			return nil, fmt.Errorf("list the addresses of %s: %w", each.Name, err)
+		}
+		for _, a := range addrs {
+			if p, err := netip.ParsePrefix(a.String()); err == nil {
+				out = append(out, interfaceAddr{each.Name, p.Addr()})
+			}
 		}
 	}
 	return out, nil
+}
+
+// localBridge matches the interfaces of Docker, Podman, CNI, libvirt, LXC, LXD and Incus. Other machines cannot reach their addresses.
+var localBridge = regexp.MustCompile(`^(docker_gwbridge|br-[0-9a-f]{12}|(docker|podman|cni-podman|cni|virbr|lxcbr|lxdbr|incusbr)\d+)$`)
+
+// advertisableAddrs returns the addresses from which a node without --advertise-addr chooses. It keeps the one at which a peer has
+// reached it, so that a new interface changes nothing. Otherwise it omits local bridges, unless the machine has no other network.
+func advertisableAddrs(interfaces []interfaceAddr, reached string) []netip.Addr {
+	previous, _ := netip.ParseAddrPort(reached)
+	var all, external []netip.Addr
+	for _, each := range interfaces {
+		all = append(all, each.addr)
+		if !each.addr.IsGlobalUnicast() {
+			continue
+		}
+		if each.addr == previous.Addr() {
+			return []netip.Addr{each.addr}
+		}
+		if !localBridge.MatchString(each.name) {
+			external = append(external, each.addr)
+		}
+	}
+
+	if len(external) == 0 {
+		return all
+	}
+	return external
 }
 
 // dialableAddr returns address with a wildcard host, such as 0.0.0.0, replaced by the preferred one in local. It changes no other address.
