@@ -91,28 +91,6 @@ func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 	return bootstrapStatus{founder: cfg.NodeID}
 }
 
-// firstVotersWait limits how long one of the first nodes waits for the others to become voters, since one of them may have failed.
-const firstVotersWait = 15 * time.Second
-
-// ErrFirstVoters means that a new cluster could not yet survive the loss of the node that has formed it.
-var ErrFirstVoters = errors.New("the first nodes cannot vote yet; this takes a few seconds")
-
-// CheckFirstVoters returns ErrFirstVoters on one of the first nodes of a new cluster, until three nodes are voters or firstVotersWait
-// has passed since the node joined. It returns nil if the cluster is not meant to start with three voters.
-func (n *Node) CheckFirstVoters() error {
-	lease := n.Lease()
-	joinedAt := n.joinedAt.Load()
-	isFirst := lease.Boot == 1 && int(lease.Number) <= n.cfg.BootstrapExpect
-	if !isFirst || joinedAt == nil || time.Since(*joinedAt) > firstVotersWait {
-		return nil
-	}
-	voters := slices.DeleteFunc(n.Peers(), func(p Peer) bool { return !p.Voter })
-	if len(voters) < 3 && min(n.cfg.BootstrapExpect, n.cfg.MaxVoters) >= 3 {
-		return ErrFirstVoters
-	}
-	return nil
-}
-
 // createCluster writes a new cluster's name, random ID, generation and profile to the state file, with this node as its only voter, and
 // marks it as forming. formTable then commits the first entry.
 func (n *Node) createCluster() error {

@@ -205,7 +205,7 @@ func TestFirstNodesAreReadyOnceTheyCanLoseAnyOne(t *testing.T) {
 			n.WaitJoined()
 		}
 		c.WaitUntil("all nodes are ready", func() bool {
-			return !slices.ContainsFunc(c.All(), func(n *clustertest.Node) bool { return n.Get().CheckFirstVoters() != nil })
+			return !slices.ContainsFunc(c.All(), func(n *clustertest.Node) bool { return n.Get().CheckVoters() != nil })
 		})
 		c.Node("n1").Kill()
 		if leader := c.Leader(); leader.Name == "n1" {
@@ -222,9 +222,9 @@ func TestFirstNodesGetReadyWithoutOneThatHasFailed(t *testing.T) {
 		}
 		expectOneCluster(t, c)
 		c.Node("n3").Kill()
-		if c.Node("n1").Get().CheckFirstVoters() == nil {
+		if c.Node("n1").Get().CheckVoters() == nil {
 			t.Error("the founder is ready at once")
 		}
-		c.WaitUntil("the founder is ready", func() bool { return c.Node("n1").Get().CheckFirstVoters() == nil })
+		c.WaitUntil("the founder is ready", func() bool { return c.Node("n1").Get().CheckVoters() == nil })
 	})
 }

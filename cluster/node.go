@@ -61,9 +61,10 @@ type Node struct {
 	leaving    atomic.Bool // set by HandOver and Leave
 	handedOver atomic.Bool // set by HandOver, after which the node's parts stop
 
-	joined   chan struct{}             // closed once the node holds a lease that appears in the local table
-	joinedAt atomic.Pointer[time.Time] // nil until then
-	stopped  chan struct{}             // closed by Close, which Run calls before it returns
+	awaitsVoters atomic.Bool // see CheckVoters
+
+	joined   chan struct{} // closed once the node holds a lease that appears in the local table
+	stopped  chan struct{} // closed by Close, which Run calls before it returns
 	stopOnce sync.Once
 }
 

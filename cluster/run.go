@@ -74,8 +74,8 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 }
 
 // becomeMember waits until the local table has the lease and the first renewal is granted. It then saves the membership in the state file,
-// deletes any Raft files that were set aside, updates gossip, checks the connected peers again, and unblocks the callers of WaitJoined. It
-// returns ErrLeaseOver if the table shows that the lease has already ended.
+// deletes any Raft files that were set aside, updates gossip, checks the connected peers again, and unblocks the callers of WaitJoined. With
+// a new replica, it then awaits the voters. It returns ErrLeaseOver if the table shows that the lease has already ended.
 func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if err := n.table.WaitIndex(ctx, uint64(id)); err != nil {
 		return err
@@ -90,6 +90,7 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 		return err
 	}
 
+	isNew := !n.state.get().Joined
 	err := n.state.update(func(s *nodeState) {
 		s.Joined = true
 		s.Recovered = false
@@ -106,8 +107,11 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	n.port.Reauthorize() // a node with a lease checks its peers' keys more strictly
 	n.log.Info("this node is a member of the cluster", "cluster", n.keys.Name(),
 		"lease", uint64(id), "number", lease.Number, "boot", lease.Boot, "server", n.state.get().Server)
-	n.joinedAt.Store(new(time.Now()))
+	n.awaitsVoters.Store(isNew && n.expectsFaultTolerance())
 	close(n.joined)
+	if n.awaitsVoters.Load() {
+		n.awaitVoters(ctx)
+	}
 	return nil
 }
 

@@ -35,6 +35,7 @@ type NodeStatus struct {
 	isDown bool   // the request has failed because the node's machine refuses connections
 
 	Draining bool `json:"draining"`
+	Stopping bool `json:"stopping,omitempty"` // the node is shutting down or leaving, and not just drained
 
 	Server string `json:"server,omitempty"`
 	Role   string `json:"role,omitempty"`
@@ -67,6 +68,8 @@ func (n *Node) OwnStatus() NodeStatus {
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(), TooFar: n.fit.farthest(),
 	}
 
+	hasAnnouncedStop := st.Lease != 0 && st.Lease <= n.state.get().Stopped
+	st.Stopping = hasAnnouncedStop || n.leaving.Load()
 	st.Leader, _ = n.Leader()
 	if r := n.replica.Load(); r != nil {
 		st.Term = r.Term()

@@ -66,9 +66,20 @@ type node struct {
 	awaitsApp atomic.Bool // set while the start has yet to create the app of --declare-app
 }
 
-// checkReady returns nil if the node accepts new clients and backends, and the reason otherwise, such as that it is draining, is still
-// starting, has no lease or has a wrong clock.
+// checkReady returns nil if the node should get new clients and backends, and the reason otherwise.
 func (n *node) checkReady() error {
+	if err := n.checkServing(); err != nil {
+		return err
+	}
+	if n.cluster.Clock().Wrong {
+		return errWrongClock
+	}
+	return n.cluster.CheckVoters()
+}
+
+// checkServing returns an error if the node is draining, is still starting or has no lease. A node that passes may have clients and
+// backends, even if it is not ready.
+func (n *node) checkServing() error {
 	if err := n.mark.Reason(); err != nil {
 		return err
 	}
@@ -83,11 +94,7 @@ func (n *node) checkReady() error {
 		return mesh.ErrNoLease
 	}
 
-	err := cmp.Or(p.departure.CheckReady(), p.router.Ready(), n.cluster.CheckFirstVoters())
-	if err == nil && n.cluster.Clock().Wrong {
-		return errWrongClock
-	}
-	return err
+	return cmp.Or(p.departure.CheckReady(), p.router.Ready())
 }
 
 // start starts the admin port, waits until the node has joined its cluster, and then creates and starts the other components in dependency
@@ -188,11 +195,11 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	startEach(ctx, run, "dns", tcp["dns"], p.dns.ServeStreams)
 }
 
-// leaveCluster sends the node's clients and backends elsewhere, if it is ready or only has a wrong clock. It then removes the node from its
-// cluster, and signals it to stop. If the node could not leave in time, leaveCluster cancels that drain, and returns the error.
+// leaveCluster sends the node's clients and backends elsewhere, if it is serving. It then removes the node from its cluster, and signals it
+// to stop. If the node could not leave in time, leaveCluster cancels that drain, and returns the error.
 func (n *node) leaveCluster(ctx context.Context) error {
 	cancelDrain := func() {}
-	if err := n.checkReady(); err == nil || errors.Is(err, errWrongClock) {
+	if n.checkServing() == nil {
 		cancelDrain = n.joined.Load().drain.ForLeave(ctx)
 	}
 
