@@ -83,7 +83,7 @@ func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Co
 		if strings.HasPrefix(r.Name, inviteRecordPrefix+"/") {
 			continue
 		}
-		if strings.HasPrefix(r.Name, placement.GuestAppsRecord) { // not encrypted
+		if strings.HasPrefix(r.Name, placement.GuestAppsRecord) || strings.HasPrefix(r.Name, droppedSecretPrefix) { // not encrypted
 			continue
 		}
 

@@ -148,6 +148,9 @@ func (r *Rotation) Add(ctx context.Context, secret *trust.Secret) (trust.KeyID, 
 func (r *Rotation) Use(ctx context.Context, id trust.KeyID) error {
 	err := r.checkStep(ctx, id, func(k KeyState) []string { return k.Missing }, "do not have it")
 	if err == nil {
+		err = r.proposer.unmarkDropped(ctx, id)
+	}
+	if err == nil {
 		_, err = r.broadcast(ctx, keysRequest{Use: id})
 	}
 	return wrapf(err, "use secret %s", id)
@@ -157,7 +160,7 @@ func (r *Rotation) Use(ctx context.Context, id trust.KeyID) error {
 // with that secret.
 //
 // Drop first cancels all invites, because a holder of the old secret may have read them. It also re-encrypts the table's
-// records with the primary secret.
+// records with the primary secret, and marks the old one as dropped for the nodes that are down.
 func (r *Rotation) Drop(ctx context.Context, id trust.KeyID) error {
 	err := r.checkStep(ctx, id, func(k KeyState) []string { return k.Primary }, "still encrypt with it")
 	if err == nil {
@@ -165,6 +168,9 @@ func (r *Rotation) Drop(ctx context.Context, id trust.KeyID) error {
 	}
 	if err == nil {
 		err = r.proposer.reencryptRecords(ctx, id)
+	}
+	if err == nil {
+		err = r.proposer.markDropped(ctx, id)
 	}
 	if err == nil {
 		_, err = r.broadcast(ctx, keysRequest{Drop: id})

@@ -74,7 +74,7 @@ func (n *node) checkReady() error {
 	if n.cluster.Clock().Wrong {
 		return errWrongClock
 	}
-	return n.cluster.CheckVoters()
+	return cmp.Or(n.cluster.CheckSecret(), n.cluster.CheckVoters())
 }
 
 // checkServing returns an error if the node is draining, is still starting or has no lease. A node that passes may have clients and
