@@ -103,6 +103,7 @@ func TestBucketKeepsDaysRatherThanFiles(t *testing.T) {
 }
 
 // serveBucket is an S3 server that checks no signature, and lets unsigned requests only get files, if isPublic. It returns the files.
+// Like R2, it reports a version for each upload, but rejects a request that names one.
 func serveBucket(t *testing.T, isPublic bool) (address string, files *sync.Map) {
 	files = new(sync.Map)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -111,8 +112,14 @@ func serveBucket(t *testing.T, isPublic bool) (address string, files *sync.Map) 
 		switch {
 		case !isSigned && !(isPublic && exists):
 			w.WriteHeader(http.StatusForbidden)
+		case r.URL.Query().Has("versionId"):
+			w.WriteHeader(http.StatusNotImplemented)
 		case r.Method == http.MethodPut:
 			body, _ := io.ReadAll(r.Body)
+			if r.Header.Get("Content-MD5") == "" {
+				t.Errorf("the service cannot verify the upload of %s", r.URL.Path)
+			}
+			w.Header().Set("X-Amz-Version-Id", "7e5c0a41")
 			files.Store(r.URL.Path, body)
 		case r.Method == http.MethodDelete:
 			files.Delete(r.URL.Path)
@@ -137,7 +144,7 @@ func TestBackupIsUploadedOnlyToAPrivateBucket(t *testing.T) {
 		for name := range files.Range {
 			got = append(got, name.(string))
 		}
-		if !slices.Equal(got, want) || strings.Contains(out, "make the bucket private") != isPublic {
+		if !slices.Equal(got, want) || strings.Contains(out, "make the bucket private") != isPublic || strings.Contains(out, "Uploaded") == isPublic {
 			t.Errorf("public: %v; the bucket has %q after: %s", isPublic, got, out)
 		}
 	}

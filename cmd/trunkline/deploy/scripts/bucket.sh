@@ -4,9 +4,11 @@
 bucket_config=/etc/game/backup-bucket.conf
 
 # The empty environment keeps the game's own AWS_ and RCLONE_ variables from applying. rclone logs an error several times, so only its last
-# message is shown.
+# message is shown. Without --s3-no-head, rclone 1.60 reads an upload back by its version ID, which R2 does not support, and which needs
+# another permission on S3. The service still verifies the upload's Content-MD5.
 bucket() {
-  env -i PATH="$PATH" HOME=/root rclone --config "$bucket_config" --quiet --contimeout 15s --retries 1 --low-level-retries 3 "$@" 2>&1 >&4 |
+  env -i PATH="$PATH" HOME=/root rclone --config "$bucket_config" --quiet --contimeout 15s --retries 1 --low-level-retries 3 \
+    --s3-no-head "$@" 2>&1 >&4 |
     awk 'sub(/^[0-9\/]+ [0-9:]+ /, "") { last = "" } { last = last $0 "\n" } END { printf "%s", last }' >&2
 } 4>&1
 
