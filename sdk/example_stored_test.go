@@ -2,7 +2,6 @@ package sdk_test
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -51,7 +50,7 @@ func ExampleRoom_Saved() {
 
 // This configuration saves rooms in PostgreSQL. The program must also import a driver, such as github.com/jackc/pgx/v5/stdlib.
 func ExampleBackendConfig_postgres() {
-	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
+	db, err := store.OpenPostgres("pgx", os.Getenv("DATABASE_URL"))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -25,7 +25,8 @@ import (
 // own statement then has 10 seconds. They close a connection to a server that is read-only, such as a former primary, and try another one.
 // Only [ListRooms] and [ReadRoom] accept the answers of such a server.
 type Postgres struct {
-	// DB connects to the primary server. Unless SetMaxOpenConns has given it a limit, its buckets run 10 statements at a time.
+	// DB connects to the primary server. Open it with [OpenPostgres], which follows a failover between several hosts.
+	// Unless SetMaxOpenConns has given it a limit, its buckets run 10 statements at a time.
 	// Set SetMaxIdleConns to the pool's size. For a distant server, save a round trip by having pgx's stdlib.OptionShouldPing ping only
 	// connections that have been idle for 5 seconds.
 	DB *sql.DB
@@ -258,9 +259,14 @@ func (p Postgres) queryNow(ctx context.Context, statement string, args ...any) (
 	maxDiscarded := p.DB.Stats().Idle + 1 // after a switchover, all of the pool's connections may be useless
 
 	for failures, discarded := 0, 0; ; {
+		attemptedAt := time.Now()
 		rows, err := queryOnce(ctx, p.DB, p.expand(statement), args)
+		if errors.Is(err, errReadOnly) {
+			leaveHost(p.DB, attemptedAt)
+		}
 		switch code := sqlState(err); {
 		case err != nil && ctx.Err() != nil && time.Since(start) >= silentAfter:
+			leaveHost(p.DB, attemptedAt)
 			discardIdle(p.DB)
 		case code == "40001" && failures < maxSerializationFailures: // the transaction was rolled back
 			failures++

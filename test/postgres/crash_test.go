@@ -4,7 +4,6 @@ package postgres
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -35,7 +34,7 @@ type counts struct{ Requests, Messages, Disorder int64 }
 type counterBackend struct{ Tunnel, Secret, URL string }
 
 func (b *counterBackend) Run() error {
-	db, err := sql.Open("pgx", b.URL)
+	db, err := store.OpenPostgres("pgx", b.URL)
 	if err != nil {
 		return err
 	}

@@ -166,6 +166,36 @@ func (p pair) compare(t *testing.T, names *strings.Replacer, cases []hostCase) {
 	}
 }
 
+// If Patroni hangs, nothing demotes the former primary. It stays writable, and its commits wait forever for the promoted standby.
+//
+// Rule 25.17: A backend leaves a primary on which its commits time out for another that accepts writes.
+func TestBackendLeavesAPrimaryThatNobodyDemotes(t *testing.T) {
+	t.Parallel()
+	testenv.CountsMessages(t)
+	for sdk := range drivers {
+		t.Run(sdk, func(t *testing.T) {
+			t.Parallel()
+			p := startPair(t)
+			execute(t, p.primary.URL, "ALTER SYSTEM SET synchronous_standby_names = '*'")
+			harness.Check(t, p.primary.Restart(harness.Context(t)))
+			address := fmt.Sprintf("postgres://postgres:%s@%s,%s/postgres?target_session_attrs=read-write",
+				p.password, net.JoinHostPort(p.primary.Address()), net.JoinHostPort(p.standby.Address()))
+
+			g := &game{t: t, node: harness.NewServe(t).Start(), app: harness.NewApp("counter"), url: address}
+			backend := g.startBackend(sdk)
+			g.token = g.app.IssueToken(t, g.node, "ann")
+			finish := g.startLoad()
+			g.waitForProgress()
+
+			execute(t, p.standby.URL, "SELECT pg_promote()")
+			harness.WaitFor(t, "the backend to notice", func() bool { return strings.Contains(backend.Log(), "the store fails") })
+			g.waitForProgress()
+			g.url = p.standby.URL
+			g.expectAllStored(finish)
+		})
+	}
+}
+
 func TestBackendFollowsAPromotion(t *testing.T) {
 	t.Parallel()
 	testenv.CountsMessages(t)

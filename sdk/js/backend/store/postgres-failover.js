@@ -95,7 +95,8 @@ export function openFailoverPool(driver, { servers, target, timeoutMs }, config)
 
   const pool = new driver.Pool({ ...config, Client }), connectOnce = pool.connect.bind(pool);
   pool.on("release", (/** @type {any} */ error, /** @type {Client} */ client) => {
-    if (isTimeout(error) || READ_ONLY_CODES.includes(error?.code)) selector.distrust(client.choice?.host);
+    if (isTimeout(error)) selector.noteTimeout(client.choice?.host);
+    if (READ_ONLY_CODES.includes(error?.code)) selector.distrust(client.choice?.host);
   });
 
   async function connect() {

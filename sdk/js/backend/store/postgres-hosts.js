@@ -21,6 +21,9 @@ export const TARGETS = {
   "prefer-standby": [(session) => session.standby, () => true],
 };
 
+/** With the other targets, the URL's order may be all that keeps connections off a standby. */
+const PRIMARY_TARGETS = ["read-write", "primary"];
+
 /** pg's timeouts have no code. @param {any} error */
 const hasTimedOut = (error) => /^(timeout expired|Query read timeout)$/.test(error.message);
 
@@ -86,6 +89,8 @@ export class HostSelector {
   /** The host of the last choice. @type {Host | undefined} */
   lastHost;
   #hosts;
+  /** The order of precedence, which starts as that of the URL. */
+  #ranked;
   #target;
   /** @type {Promise<void> | undefined} */
   #searching;
@@ -93,12 +98,23 @@ export class HostSelector {
   /** @param {Host[]} hosts @param {string} target a key of TARGETS */
   constructor(hosts, target) {
     this.#hosts = hosts;
+    this.#ranked = hosts;
     this.#target = target;
   }
 
   /** Makes the next connection search again, if this host is the current choice. @param {Host | undefined} host */
   distrust(host) {
     if (host === this.choice?.host) this.choice = undefined;
+  }
+
+  /**
+   * Makes the next connection search again, and try this host last. A former primary that nobody has demoted still looks writable, but
+   * its commits wait forever for a standby.
+   * @param {Host | undefined} host on which a statement has timed out
+   */
+  noteTimeout(host) {
+    this.distrust(host);
+    if (host && PRIMARY_TARGETS.includes(this.#target)) this.#ranked = [...this.#ranked.filter((other) => other !== host), host];
   }
 
   /** Resolves when there is a choice. Concurrent callers share one search. */
@@ -126,7 +142,7 @@ export class HostSelector {
     const last = this.#hosts.find((host) => host.endsSearch);
     const hosts = last ? this.#hosts.slice(0, this.#hosts.indexOf(last) + 1) : this.#hosts;
     for (const accepts of TARGETS[this.#target].slice(0, last ? 1 : undefined)) {
-      for (const host of hosts) {
+      for (const host of this.#ranked.filter((ranked) => hosts.includes(ranked))) {
         if (host.hasHeadStart) return undefined;
         if (host.result?.session && accepts(host.result.session)) return { host, accepts };
       }

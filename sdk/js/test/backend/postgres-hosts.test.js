@@ -50,6 +50,30 @@ test("a search that waits for a dead host notices a promotion", async () => {
   assert.ok(found === "h2" && ms < 1500, `${found} after ${ms} ms`);
 });
 
+// If Patroni hangs, the former primary stays writable, but its commits wait forever for the standby that has been promoted.
+test("a host on which a statement has timed out is tried last", async () => {
+  const servers = [{ ms: 1, session: primary }, { ms: 300, session: standby }], selector = selectorOf("read-write", servers);
+  async function searchAfterTimeout() {
+    selector.noteTimeout(selector.lastHost);
+    return (await search(selector))[0];
+  }
+  await search(selector);
+  assert.equal(await searchAfterTimeout(), "h1");
+  servers[1].session = primary;
+  assert.equal(await searchAfterTimeout(), "h2");
+  assert.equal((await search(selector))[0], "h2");
+  assert.equal(await searchAfterTimeout(), "h1");
+});
+
+test("a timeout leads neither to a standby nor to a later host's failed login", async () => {
+  for (const [target, second] of [["any", { ms: 1, session: standby }], ["read-write", failing("28P01")]]) {
+    const selector = selectorOf(target, [{ ms: 10, session: primary }, second]);
+    await search(selector);
+    selector.noteTimeout(selector.lastHost);
+    assert.equal((await search(selector))[0], "h1");
+  }
+});
+
 test("only an unavailable host is skipped", async () => {
   const searchAfter = async (code) => (await search(selectorOf("any", [failing(code), { ms: 0, session: primary }])))[0];
   for (const code of ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "57P03", "08P01"]) assert.equal(await searchAfter(code), "h2");
