@@ -94,8 +94,8 @@ type BackendConfig struct {
 	// 16 KiB of unacknowledged messages. By default, a reliable message commits at once, and any other change within a second.
 	// It requires Store.
 	SaveEvery time.Duration
-	// PauseAfter is how long a room goes on while its commit hangs or fails. After that, the room pauses. The default is 5 seconds. It
-	// requires Store.
+	// PauseAfter is how long a room goes on while its commit hangs or fails. After that, the room pauses. The default is 5 seconds,
+	// or a minute in a room that calls [Room.Every], so that a game loop outlasts a database failover. It requires Store.
 	PauseAfter time.Duration
 	// ReleaseAfter releases a room that has had no session and no request for this long, unless its alarm is near. It requires
 	// Store. By default, only a room that no session has joined is released, after a minute without a request or a commit.

@@ -119,6 +119,12 @@ func (s *postSender) unsaved() bool {
 	return s.outbox.LastCounter() > s.committed.LastCounter
 }
 
+func (s *postSender) hasBacklog() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.outbox.IsHalfFull()
+}
+
 // outboxState returns the room's unconfirmed posts in the form in which a checkpoint stores them.
 func (s *postSender) outboxState() store.Outbox {
 	s.mu.Lock()

@@ -48,6 +48,7 @@ var commitStalls = [...]*stallCause{
 
 func (c committedRoom) Stall(why commit.Wait) func() { return c.room.beginStall(commitStalls[why]) }
 func (c committedRoom) HasTicks() bool               { return c.room.activity.hasTicks.Load() }
+func (c committedRoom) HasPostBacklog() bool         { return c.room.postSender.hasBacklog() }
 func (c committedRoom) Wake()                        { c.room.worker.post(event{kind: evSave}) }
 func (c committedRoom) AwaitReminder() error         { return c.room.alarm.reminder.await() }
 func (c committedRoom) Deleted()                     { c.room.closeDeleted() }
@@ -161,10 +162,9 @@ func (b *Backend) storeHealth() Health {
 }
 
 // findRooms looks the given rooms up in the store on a new goroutine, and then calls answer to tell the node which of them the store has.
-// It gives no answer if the store fails. An empty list is the node's way to ask for a check of the store's health, and gets no answer.
+// It gives no answer if the store fails. Nor does an empty list, with which a node asks older SDKs for a check.
 func (b *Backend) findRooms(ctx context.Context, rooms []tunnel.StoredRoom, answer func([]tunnel.StoredRoom)) {
 	if len(rooms) == 0 {
-		b.store.RequestCheck()
 		return
 	}
 	b.workers.Go(func() {

@@ -71,7 +71,7 @@ func (f *alarmFixture) storedContent() string {
 // Proves rule 43.1.
 func TestStalledStorePausesTheRoomAfterItsBound(t *testing.T) {
 	for stall, wantGap := range map[time.Duration]time.Duration{3 * sec: 20 * msec, 8 * sec: 3*sec + 10*msec} {
-		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		alarmTest(t, BackendConfig{PauseAfter: 5 * sec}, func(f *alarmFixture) {
 			take := f.recordTicks(20*msec, addTick)
 			_, say := f.join()
 			time.Sleep(10 * msec)
@@ -83,6 +83,44 @@ func TestStalledStorePausesTheRoomAfterItsBound(t *testing.T) {
 			if gap := slices.Max(take()); gap != wantGap {
 				t.Errorf("a stall of %v has paused the room for %v", stall, gap)
 			}
+		})
+	}
+}
+
+// Proves rule 43.1.
+func TestGameLoopOutlastsAFailoverByDefault(t *testing.T) {
+	for name, c := range map[string]struct {
+		postSize           int
+		ticksFor, pausedAt time.Duration
+	}{
+		"for a minute":              {0, 59 * sec, 61 * sec},
+		"until its posts fill half": {4000, 12 * sec, 15 * sec},
+	} {
+		t.Run(name, func(t *testing.T) {
+			alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+				take := f.recordTicks(100*msec, func(r *Room) {
+					addTick(r)
+					if c.postSize > 0 && f.commitTime.Load() > 0 {
+						testenv.Check(t, r.Post("other", make([]byte, c.postSize)))
+					}
+				})
+				_, say := f.join()
+				time.Sleep(10 * msec)
+				f.commitTime.Store(int64(2 * time.Minute))
+				say("a")
+				time.Sleep(c.ticksFor)
+				if ticks := len(take()); ticks != int(c.ticksFor/(100*msec)) {
+					t.Errorf("the room has ticked %d times in %v", ticks, c.ticksFor)
+				}
+				time.Sleep(c.pausedAt - c.ticksFor)
+				take()
+				time.Sleep(20 * sec)
+				if ticks := len(take()); ticks != 0 {
+					t.Errorf("the room has ticked %d times after %v", ticks, c.pausedAt)
+				}
+				f.commitTime.Store(0)
+				time.Sleep(3 * time.Minute)
+			})
 		})
 	}
 }

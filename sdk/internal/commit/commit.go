@@ -164,6 +164,8 @@ type Room interface {
 	Status() Status
 	// HasTicks reports whether the room has a game loop. Unlike Status, it is called for each message, and takes no lock.
 	HasTicks() bool
+	// HasPostBacklog reports whether the room's outbox is more than half full.
+	HasPostBacklog() bool
 	// Wake makes the worker call Advance. Any goroutine may call it.
 	Wake()
 	// Stall records that the room stands still for the given reason, until the returned function end is called.

@@ -127,9 +127,14 @@ type waiter struct {
 
 // New returns the Committer of a room. Its first call must be Open or Close.
 func New(cfg Config) *Committer {
+	schedule := commitSchedule{
+		saveEvery:      cfg.SaveEvery,
+		pauseAfter:     cmp.Or(cfg.PauseAfter, defaultPauseAfter),
+		loopPauseAfter: cmp.Or(cfg.PauseAfter, defaultLoopPauseAfter),
+	}
 	return &Committer{
 		storedRoom: storedRoom{content: cfg.Content},
-		schedule:   commitSchedule{saveEvery: cfg.SaveEvery, pauseAfter: cmp.Or(cfg.PauseAfter, defaultPauseAfter)},
+		schedule:   schedule,
 		writer:     roomWriter{bucket: cfg.Monitor, cleaner: cleaner{Bucket: cfg.Monitor, wg: cfg.Goroutines}, id: cfg.ID, epoch: cfg.Epoch},
 		room:       cfg.Room,
 		id:         cfg.ID,
@@ -247,7 +252,7 @@ func (c *Committer) Advance() {
 	}
 
 	if c.flight != nil && !c.schedule.behindSince.IsZero() { // an idle room pauses too, so that its clients learn why
-		c.wakeAt(c.schedule.pauseAt())
+		c.wakeAt(c.pauseAt())
 	}
 
 	if c.Uncommitted() && !c.finished {
@@ -490,12 +495,20 @@ func (c *Committer) isRunning() bool { return !c.abandoned && c.room.Status().Ac
 
 func (c *Committer) Pause(now time.Time, next Message) (waited bool) {
 	switch {
-	case c.schedule.mustPause(now):
+	case c.schedule.mustPause(now) && !now.Before(c.pauseAt()):
 		return c.pauseWhile(WaitOverdue, func() bool { return c.schedule.mustPause(now) })
 	case c.exceedsLead(next):
 		return c.pauseWhile(WaitLead, func() bool { return c.exceedsLead(next) })
 	}
 	return false
+}
+
+// pauseAt returns when the room pauses unless a commit succeeds. A game loop keeps running for longer, but not until its posts would fail.
+func (c *Committer) pauseAt() time.Time {
+	if c.room.HasTicks() && !c.room.HasPostBacklog() {
+		return c.schedule.loopPauseAt()
+	}
+	return c.schedule.pauseAt()
 }
 
 // exceedsLead reports whether m would take its client's uncommitted messages beyond maxLead, or maxLeadOverUDP for a client that uses UDP,

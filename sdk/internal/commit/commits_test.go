@@ -43,6 +43,7 @@ func (f fakeContent) Clients() map[ClientKey]bool           { return nil }
 
 func (f *fakeRoom) Status() Status         { return f.status }
 func (f *fakeRoom) HasTicks() bool         { return false }
+func (f *fakeRoom) HasPostBacklog() bool   { return false }
 func (f *fakeRoom) Wake()                  {}
 func (f *fakeRoom) Stall(Wait) func()      { return func() {} }
 func (f *fakeRoom) Committed(*store.State) { f.record("committed") }

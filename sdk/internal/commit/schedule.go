@@ -8,6 +8,8 @@ const (
 	// SaveInterval is the delay of a commit that nothing waits for, and the pause after a failed commit.
 	SaveInterval      = time.Second
 	defaultPauseAfter = 5 * time.Second
+	// defaultLoopPauseAfter replaces defaultPauseAfter in a room with a game loop. It outlasts a database failover.
+	defaultLoopPauseAfter = time.Minute
 	// maxUnsaved is the size of a client's uncommitted messages at which a commit starts despite BackendConfig.SaveEvery. Each message
 	// counts as its size plus messageCost. The smallest send buffers of the clients have space for four times as much.
 	maxUnsaved  = 16 << 10
@@ -25,6 +27,7 @@ const (
 // commitSchedule decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O.
 type commitSchedule struct {
 	saveEvery, pauseAfter time.Duration // constant; saveEvery is 0 if it is not set
+	loopPauseAfter        time.Duration // constant; pauseAfter for a room with a game loop
 
 	// These fields describe the changes since the last commit started: how urgent they are, when they began, and each client's bytes.
 	urgent    bool              // the next commit starts as soon as none is in flight
@@ -131,6 +134,9 @@ func (s *commitSchedule) succeeded() {
 // pauseAt returns when the room pauses unless a commit succeeds before, which is pauseAfter after the start of the first commit since the
 // last success. A commit must have started.
 func (s *commitSchedule) pauseAt() time.Time { return s.behindSince.Add(s.pauseAfter) }
+
+// loopPauseAt is like pauseAt, for a room with a game loop.
+func (s *commitSchedule) loopPauseAt() time.Time { return s.behindSince.Add(s.loopPauseAfter) }
 
 // mustPause reports whether pauseAfter has passed since the start of the first commit that has not succeeded yet.
 func (s *commitSchedule) mustPause(now time.Time) bool {

@@ -48,6 +48,9 @@ func (o *Outbox) HasSpace(count, size int) bool {
 	return len(o.posts)+count <= maxOutboxPosts && o.size+size <= maxOutboxBytes
 }
 
+// IsHalfFull reports whether the posts exceed half of either limit.
+func (o *Outbox) IsHalfFull() bool { return !o.HasSpace(maxOutboxPosts/2, maxOutboxBytes/2) }
+
 // Add appends a post to target with a copy of data, the current time, and a number made of epoch and the next counter. The caller has
 // checked that there is space.
 func (o *Outbox) Add(epoch wire.Epoch, target string, data []byte, region string) {

@@ -103,7 +103,8 @@ export { issueToken } from "./token.js";
  * @property {import("./store/store.js").Bucket | false} [store] the bucket for the content of the app's rooms. It requires the handler `save`.
  *   With that handler, pass a bucket, or false if `save` writes to storage of your own
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
- * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
+ * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails: 5,000 by default, or
+ *   60,000 in a real-time room or one that calls `room.every`. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
  * @property {number} [functionTimeout] the milliseconds for which code may block the event loop, as an endless loop does. After that time,
  *   but no sooner than after 5 seconds, the process ends, and the cluster does not retry that input elsewhere. It is 15,000 by default, and

@@ -140,7 +140,15 @@ export class Committer {
 
   /** Whether the room is running, and its commits have hung or failed for longer than the option `pauseAfter`. */
   get overdue() {
-    return this.#schedule.pauseAt < Infinity && performance.now() >= this.#schedule.pauseAt && this.#running;
+    const { pauseAt, loopPauseAt } = this.#schedule;
+    if (pauseAt === Infinity || !this.#running) return false;
+    const now = performance.now();
+    return now >= pauseAt && (now >= loopPauseAt || !this.#mayPlayOn);
+  }
+
+  /** A game loop keeps running for longer than other rooms, but not until its posts would fail. */
+  get #mayPlayOn() {
+    return [...this.#room.tickers].some((ticker) => ticker.runsAhead) && !this.#stored.outbox.isHalfFull;
   }
 
   /**

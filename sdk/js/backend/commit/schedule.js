@@ -2,6 +2,8 @@
 
 /** The delay of a commit that nothing waits for, and the pause after a failed commit. */
 export const SAVE_INTERVAL_MS = 1000;
+/** The defaults of `pauseAfter`. The one for a room with a game loop outlasts a database failover. */
+const PAUSE_AFTER_MS = 5000, LOOP_PAUSE_AFTER_MS = 60_000;
 /**
  * Once a client's unsaved messages reach MAX_UNSAVED bytes, the room commits without waiting for the option `saveEvery`. Each message
  * counts MESSAGE_COST bytes more than its size. The clients' smallest send buffers are four times MAX_UNSAVED.
@@ -28,9 +30,12 @@ export class CommitSchedule {
   retryAt;
   /** When the room must pause: `pauseAfter` after the start of the first commit since the last success, or Infinity if none has started. */
   pauseAt = Infinity;
+  /** The same for a room with a game loop. */
+  loopPauseAt = Infinity;
 
   #saveEvery;
   #pauseAfter;
+  #loopPauseAfter;
   /** Whether a client waits for its acknowledgement, which overrides `saveEvery`. */
   #awaited = false;
   /** Whether a reliable message since the start of the last commit needs the next one. */
@@ -46,9 +51,10 @@ export class CommitSchedule {
   #committing = new Map();
 
   /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
-  constructor({ saveEvery, pauseAfter = 5000 }) {
+  constructor({ saveEvery, pauseAfter }) {
     this.#saveEvery = saveEvery;
-    this.#pauseAfter = pauseAfter;
+    this.#pauseAfter = pauseAfter ?? PAUSE_AFTER_MS;
+    this.#loopPauseAfter = pauseAfter ?? LOOP_PAUSE_AFTER_MS;
   }
 
   /**
@@ -116,6 +122,7 @@ export class CommitSchedule {
     this.ticked(0); // without this, the average would stay high after the ticks have stopped
     this.#startedAt = now;
     this.pauseAt = Math.min(this.pauseAt, now + this.#pauseAfter);
+    this.loopPauseAt = Math.min(this.loopPauseAt, now + this.#loopPauseAfter);
   }
 
   /** Resets all that has made a commit due: the urgency, a client's wait, the time of the first change, and the clients' unsaved bytes. */
@@ -136,6 +143,7 @@ export class CommitSchedule {
   succeeded() {
     this.retryAt = undefined;
     this.pauseAt = Infinity;
+    this.loopPauseAt = Infinity;
     this.#committing.clear();
   }
 }

@@ -45,6 +45,10 @@ export class Outbox {
     return this.#posts.size > 0 || this.#deadLetters.length > 0;
   }
 
+  get isHalfFull() {
+    return !this.hasSpace(MAX_POSTS / 2, MAX_BYTES / 2);
+  }
+
   /** @param {number} count @param {number} bytes the size of all their data */
   hasSpace(count, bytes) {
     return this.#posts.size + count <= MAX_POSTS && this.#bytes + bytes <= MAX_BYTES;

@@ -164,6 +164,10 @@ export class RoomState {
     return this.canSend && !this.#router.lease.held;
   }
 
+  get storeFails() {
+    return Boolean(this.#router.store?.health);
+  }
+
   /** Queues a task. `Entry` describes the parameters. @param {Task} task @param {string} [payer] @param {() => void} [onHold] */
   enqueue(task, payer = "", onHold = undefined) {
     this.inbox.push({ task, payer, type: undefined, onHold });
@@ -274,7 +278,7 @@ export class RoomState {
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.#router.stalls.has(this) || this.#router.store?.health || this.posts.lingers) return;
+    if (!this.#running || this.#router.stalls.has(this) || this.storeFails || this.posts.lingers) return;
     this.#heartbeatsInTask++;
     if (this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.label}; check for a pending promise, such as the result of room.do`);

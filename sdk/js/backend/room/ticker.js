@@ -20,6 +20,7 @@ export class Ticker {
   #interval;
   #action;
   #when;
+  #needsCommits;
   #phase;
   #start = performance.now();
   #last = this.#start;
@@ -30,7 +31,7 @@ export class Ticker {
 
   /**
    * @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action
-   * @param {{ batch?: boolean, when?: () => boolean }} [options]
+   * @param {{ batch?: boolean, when?: () => boolean, needsCommits?: () => boolean }} [options]
    */
   constructor(room, interval, action, options) {
     const isBatched = options?.batch === true;
@@ -43,6 +44,7 @@ export class Ticker {
     this.#interval = interval;
     this.#action = action;
     this.#when = options?.when;
+    this.#needsCommits = options?.needsCommits;
     this.isBatched = isBatched;
     this.meter = new TickMeter(interval, this.#start);
     this.#phase = isBatched && room.canSend ? new SharedPhase(interval, this.#start) : undefined;
@@ -56,6 +58,15 @@ export class Ticker {
 
   get interval() {
     return this.#interval;
+  }
+
+  /** Whether clients see the ticks ahead of their commits. An exception of `needsCommits` counts as true. */
+  get runsAhead() {
+    try {
+      return !this.#needsCommits?.();
+    } catch {
+      return false;
+    }
   }
 
   get isRunning() {

@@ -28,6 +28,8 @@ export declare class Room<RoomData = any, SessionData = any> {
     constructor(state: RoomState);
     /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */
     get paused(): boolean;
+    /** Whether the backend's checks find that its store fails. A game loop keeps running meanwhile, but other rooms may not respond. */
+    get storeFails(): boolean;
     /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */
     get sessions(): Session<SessionData>[];
     /** The time of the room's alarm in Unix milliseconds, or null. It is null inside the handler `alarm`, until that sets the next. */
@@ -135,14 +137,16 @@ export declare class Room<RoomData = any, SessionData = any> {
      * does not drift, and a due tick runs before queued messages. Ticks that are missed, because a handler is slow or the room is paused, are skipped.
      * @param {number} ms the interval, such as `1000 / 60`
      * @param {(elapsed: number) => unknown} action gets the milliseconds since its last call, or since the call of `every`
-     * @param {{ batch?: boolean, when?: () => boolean }} [options] `batch` saves CPU time if `message` only queues inputs for the tick. Unreliable
-     *   messages then wait for the room's next tick or handler, and the first tick may come early, so that several rooms tick together. While
-     *   `when` returns false, ticks are skipped, and the room reports no tick rate
+     * @param {{ batch?: boolean, when?: () => boolean, needsCommits?: () => boolean }} [options] `batch` saves CPU time if `message` only queues
+     *   inputs for the tick. Unreliable messages then wait for the room's next tick or handler, and the first tick may come early, so that
+     *   several rooms tick together. While `when` returns false, ticks are skipped, and the room reports no tick rate. While `needsCommits`
+     *   returns true, the loop does not extend `pauseAfter`. Use it if clients cannot play without commits
      * @returns {() => void} a function that stops the ticks
      */
     every(ms: number, action: (elapsed: number) => unknown, options?: {
         batch?: boolean;
         when?: () => boolean;
+        needsCommits?: () => boolean;
     }): () => void;
     /**
      * Runs a function immediately, and returns its result or rethrows its exception. If the function keeps failing or hangs, operators see

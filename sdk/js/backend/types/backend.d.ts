@@ -127,7 +127,8 @@ export type Options = {
      */
     saveEvery?: number;
     /**
-     * the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
+     * the milliseconds for which a room goes on while its commit hangs or fails: 5,000 by default, or
+     * 60,000 in a real-time room or one that calls `room.every`. It requires `store`
      */
     pauseAfter?: number;
     /**

@@ -180,6 +180,8 @@ function load(kind, room, settings) {
   /** @param {number} elapsed */
   const tick = (elapsed) => simulation?.step() ?? host.runIfPresent({ name: "tick", action: () => instance.object.tick?.(elapsed), lacksCaller: true });
   const hasUsers = () => record.online.length > 0;
-  if (!host.isCopy) room.every(kind.tickEvery, tick, { batch: Boolean(simulation), when: () => hasUsers() && host.presence.mayTick });
+  const when = () => hasUsers() && host.presence.mayTick;
+  const needsCommits = () => !simulation || host.publisher.isHolding; // only inputs let players act without a commit
+  if (!host.isCopy) room.every(kind.tickEvery, tick, { batch: Boolean(simulation), when, needsCommits });
   else if (settings.dryRun.includes("tick")) room.every(kind.tickEvery, (elapsed) => new DryRun(host).tick(() => hasUsers() && tick(elapsed)));
 }

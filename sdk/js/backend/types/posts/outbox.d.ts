@@ -11,6 +11,7 @@ export declare class Outbox {
     get deadLetters(): readonly DeadLetter[];
     /** Whether the outbox may yet send a post, so that a deleted room must keep its name and kind. */
     get needsSender(): boolean;
+    get isHalfFull(): boolean;
     /** @param {number} count @param {number} bytes the size of all their data */
     hasSpace(count: number, bytes: number): boolean;
     /**

@@ -112,6 +112,7 @@ export declare class RoomState {
     /** The size of each session's send buffer. An older node would never acknowledge its messages. */
     get keepLimit(): number;
     get paused(): boolean;
+    get storeFails(): boolean;
     /** Queues a task. `Entry` describes the parameters. @param {Task} task @param {string} [payer] @param {() => void} [onHold] */
     enqueue(task: Task, payer?: string, onHold?: () => void): void;
     /** Queues a task that overtakes the waiting ones. @param {Task} task */

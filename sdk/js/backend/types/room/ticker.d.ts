@@ -15,13 +15,16 @@ export declare class Ticker {
     isIdle: boolean;
     /**
      * @param {RoomState} room @param {number} interval @param {(elapsed: number) => unknown} action
-     * @param {{ batch?: boolean, when?: () => boolean }} [options]
+     * @param {{ batch?: boolean, when?: () => boolean, needsCommits?: () => boolean }} [options]
      */
     constructor(room: RoomState, interval: number, action: (elapsed: number) => unknown, options?: {
         batch?: boolean;
         when?: () => boolean;
+        needsCommits?: () => boolean;
     });
     get interval(): number;
+    /** Whether clients see the ticks ahead of their commits. An exception of `needsCommits` counts as true. */
+    get runsAhead(): boolean;
     get isRunning(): boolean;
     /**
      * Queues one tick that gets exactly the interval as its elapsed time, and resolves when it has run, or was skipped because the ticker or

@@ -15,14 +15,18 @@ const STATUS_OF_REFUSAL = 422;
 /** Counts the asks in a chain. Methods that ask each other in a circle fail beyond MAX_DEPTH, instead of recursing forever. */
 const DEPTH_HEADER = "ask-depth", MAX_DEPTH = 8;
 const CREATE_WAIT_MS = 2000;
+/** The longest time for which an `ask` stops a real-time room's ticks while the store fails. */
+const OUTAGE_WAIT_MS = 250;
 
 /** @param {Host} host @param {string} target @param {string} question @param {Run} run */
 export async function askRoom(host, target, question, run) {
   if (target === host.room.name) throw new Error("a room cannot ask itself; call the method directly");
+  const blocks = run.access !== "work", limit = blocks && host.simulation ? limitInOutage(host, target) : undefined;
   const response = await host.room.fetch(target, `/?${new URLSearchParams({ ask: question })}`, {
     headers: run.depth ? { [DEPTH_HEADER]: String(run.depth) } : undefined,
-    whileWaiting: run.access === "work" ? undefined : (request) => answerWhileBlocked(host, request), // work blocks nothing
-  });
+    whileWaiting: blocks ? (request) => answerWhileBlocked(host, request) : undefined,
+    signal: limit?.signal,
+  }).finally(limit?.stop);
   if (!response.ok && response.status !== STATUS_OF_REFUSAL) {
     throw new Error(`ask ${JSON.stringify(target)}: status ${response.status}: ${await response.text()}`);
   }
@@ -30,6 +34,19 @@ export async function askRoom(host, target, question, run) {
   const { value, refused, detail } = /** @type {Outcome} */ (await response.json());
   if (refused) throw new Refusal(refused, detail);
   return value;
+}
+
+/**
+ * Returns a signal that aborts once the store fails, because the target may then be unable to load or commit for a minute.
+ * @param {Host} host @param {string} target
+ */
+function limitInOutage({ room }, target) {
+  const controller = new AbortController();
+  const timer = setInterval(() => {
+    if (!room.storeFails) return;
+    controller.abort(new Error(`ask ${JSON.stringify(target)}: the store is down, and waiting would stop the ticks; ask in a task instead`));
+  }, OUTAGE_WAIT_MS).unref();
+  return { signal: controller.signal, stop: () => clearInterval(timer) };
 }
 
 /** @param {Host} host @param {Request} request from a server @param {Snapshot} [snapshot] the current one by default */

@@ -118,7 +118,7 @@ export class Host {
       viewerOf: (snapshot) => (session, before) => this.#viewOf(snapshot, callerOf(session), before),
       watch: (showAll) => this.watchViews(showAll),
       onShown: (changes) => this.audience?.show(changes),
-    }, kind.isOptimistic);
+    }, { isOptimistic: kind.isOptimistic, isRealtime: Boolean(this.simulation) });
   }
 
   /** @returns {Snapshot} */

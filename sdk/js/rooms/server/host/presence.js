@@ -1,4 +1,5 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { isAsyncFunction } from "node:util/types";
 import { CloseError } from "@trunkline/backend";
 import { JOIN_FAILED, REFUSED, TRY_LATER } from "../../shared/protocol.js";
 import { isFirstIncarnation } from "../calls/first-incarnation.js";
@@ -10,6 +11,7 @@ import { callerOf } from "./run.js";
 const CREATE_WAIT_MS = 5000;
 /** On how many backends in a row a real-time room ticks although no client comes. Its own tick may be what crashes them. */
 const MAX_RECOVERIES = 3;
+const LEAVE_RETRY_MS = 1000;
 
 /** Turns a room's sessions into users who join and leave. The list of those users is saved, so a crash neither repeats a join nor loses a leave. */
 export class Presence {
@@ -159,10 +161,23 @@ export class Presence {
     const { record, room } = this.#host;
     if (!record.online.includes(user) || room.sessions.some((session) => session.user === user && !this.#kicked.has(session))) return;
     if (this.#held.includes(user) && record.phase === "present") return void this.#absent.add(user);
+    if (this.#mustPostponeLeave) return room.keepLoadedUntil(this.#departLater(user));
 
     record.online = Object.freeze(record.online.filter((other) => other !== user));
     if (record.phase === "deleted" && !record.online.length) return room.delete();
     await this.#runLeave(user);
+  }
+
+  /** While the store fails, so does a real-time room's `ask`. Unlike a join or a call, a failed `leave` is never retried. */
+  get #mustPostponeLeave() {
+    const { simulation, room, instance } = this.#host;
+    return Boolean(simulation) && room.storeFails && isAsyncFunction(instance.object.leave);
+  }
+
+  /** @param {string} user */
+  async #departLater(user) {
+    await sleep(LEAVE_RETRY_MS, undefined, { ref: false });
+    await this.#host.room.do(() => this.#depart(user));
   }
 
   /** @param {string} user */

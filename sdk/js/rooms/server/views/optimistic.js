@@ -56,7 +56,7 @@ export class OptimisticUpdates {
   #preview(change) {
     const { snapshot, events, session, replies } = change;
     this.#shown = snapshot;
-    if (!session || !replies?.length && !this.#lastUnanswered.has(session)) return change;
+    if (!session || !replies?.length && !this.#lastUnanswered.has(session)) return { ...change };
 
     this.#unanswered.add(change);
     this.#lastUnanswered.set(session, change);

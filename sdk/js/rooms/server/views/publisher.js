@@ -75,6 +75,7 @@ export class Publisher {
   #identity;
   #source;
   #optimistic;
+  #isRealtime;
   /** @type {WeakMap<Session, Subscriber>} */
   #subscribers = new WeakMap();
   /** The changes that the next flush sends. @type {Change[]} */
@@ -88,16 +89,22 @@ export class Publisher {
 
   /**
    * @param {Room} room @param {Snapshot} loaded @param {{ clients: ClientVersions, life: string }} identity determines each answer to a sync
-   * @param {Source} source @param {boolean} isOptimistic
+   * @param {Source} source @param {{ isOptimistic: boolean, isRealtime: boolean }} mode
    */
-  constructor(room, loaded, identity, source, isOptimistic) {
-    /** The room as of its last commit. */
+  constructor(room, loaded, identity, source, { isOptimistic, isRealtime }) {
+    /** The room as of its last commit. In a real-time room, its state may be empty. */
     this.committed = loaded;
     this.#shown = loaded;
     this.#room = room;
     this.#identity = identity;
     this.#source = source;
     this.#optimistic = isOptimistic ? new OptimisticUpdates(loaded) : undefined;
+    this.#isRealtime = isRealtime;
+  }
+
+  /** Whether an optimistic room still waits for its first commit before it sends anything. */
+  get isHolding() {
+    return Boolean(this.#optimistic?.isHolding);
   }
 
   /**
@@ -105,10 +112,12 @@ export class Publisher {
    * @param {Change} change
    */
   add(change) {
-    if (change.isCheckpointed && this.#optimistic && !this.#optimistic.isHolding) return this.#makeDue(this.#optimistic.add(change));
+    if (change.isCheckpointed && this.#optimistic && !this.isHolding) return this.#makeDue(this.#optimistic.add(change));
     const { session } = change, followers = /** @type {Notice[]} */ ([]);
     if (session) this.#followers.set(session, followers);
     if (this.#optimistic) this.#sendEarly(this.#optimistic.add(change));
+    // The state has been shown. Keeping it until the commit would retain a minute of ticks while the store is down.
+    if (this.#isRealtime && !this.isHolding) change.snapshot = { ...change.snapshot, state: {} };
     void this.#room.committed({ lazy: change.isLazy }).then((isStored) => {
       if (!isStored) return this.#optimistic?.discard(change); // the room has left, and its pages will ask the next backend
       if (!this.#due.length) queueMicrotask(() => this.flush()); // after the other changes of the same commit

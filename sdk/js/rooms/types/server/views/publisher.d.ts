@@ -88,16 +88,21 @@ export declare function checkEvents(events: Emitted[], maxMessage?: number): voi
 /** Sends a room's pages their views, events and replies after the commit. In an optimistic room, OptimisticUpdates releases some of them earlier. */
 export declare class Publisher {
     #private;
-    /** The room as of its last commit. */
+    /** The room as of its last commit. In a real-time room, its state may be empty. */
     committed: Snapshot;
     /**
      * @param {Room} room @param {Snapshot} loaded @param {{ clients: ClientVersions, life: string }} identity determines each answer to a sync
-     * @param {Source} source @param {boolean} isOptimistic
+     * @param {Source} source @param {{ isOptimistic: boolean, isRealtime: boolean }} mode
      */
     constructor(room: Room, loaded: Snapshot, identity: {
         clients: ClientVersions;
         life: string;
-    }, source: Source, isOptimistic: boolean);
+    }, source: Source, { isOptimistic, isRealtime }: {
+        isOptimistic: boolean;
+        isRealtime: boolean;
+    });
+    /** Whether an optimistic room still waits for its first commit before it sends anything. */
+    get isHolding(): boolean;
     /**
      * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
      * @param {Change} change
