@@ -64,7 +64,7 @@ const (
 	//
 	// The node lists up to MaxFindRooms rooms. The backend sends the list back, with the last epoch of each room in its store, or
 	// with 0 for a room that is not there. A deleted room is there only if the node has listed it with the epoch 0. The backend
-	// stays silent if the store fails. An empty list gets no answer, and makes the backend check its store.
+	// stays silent if the store fails. An empty list gets no answer, and makes an SDK up to 0.8.0 check its store.
 	//
 	// A backend that has written for WriteProbeRoom responds with the epoch 1. An older SDK looks that room up, and so responds with 0.
 	FeatureFindRooms Features = 1 << 24

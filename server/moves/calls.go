@@ -27,6 +27,7 @@ var (
 	methodHandover = rpc.Method[owner.Handover, struct{}]{Name: "handover", Bulk: true, Failures: unfitTarget}
 	methodArrival  = rpc.Method[owner.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
 	methodSettle   = rpc.Method[settleRequest, struct{}]{Name: "settle", Bulk: true, Failures: unfitTarget}
+	methodWrite    = rpc.Method[wire.BackendID, struct{}]{Name: "await-write", Bulk: true, Failures: unfitTarget}
 )
 
 // settleRequest tells the owner node of a target about a room that an evacuation has moved there: the move, and which backends the room
@@ -60,6 +61,16 @@ func (c ownerCalls) HandOver(ctx context.Context, q owner.Handover) error {
 func (c ownerCalls) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
 	err := peers.CallOwner(ctx, c.cluster.Nodes(), q.To, methodArrival, q)
 	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell
+		return nil
+	}
+	return err
+}
+
+// awaitWrite asks a backend to write to its store, and waits until it has. It returns nil immediately if the backend's node is too old to
+// know the call. Such a node makes its backends check the store, so their health shows a shared outage.
+func (c ownerCalls) awaitWrite(ctx context.Context, id wire.BackendID) error {
+	err := peers.CallOwner(ctx, c.cluster.Nodes(), id, methodWrite, id)
+	if errors.Is(err, rpc.ErrUnknownMethod) {
 		return nil
 	}
 	return err

@@ -17,30 +17,35 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// watchInterval is how often a node looks at the health that backends have reported.
+const watchInterval = 250 * time.Millisecond
+
 // evacuator watches the backends of this node, and runs an evacuation for each that reports a failure, which moves its rooms to others.
 type evacuator struct {
 	localNode
 	log *slog.Logger // never nil
 
-	running ratelimit.Quota[wire.BackendID] // the backends that have an evacuation, each at most once
+	running ratelimit.Quota[wire.BackendID] // the unhealthy backends that are being watched, each at most once
 	workers sync.WaitGroup                  // one for each backend in running
 }
 
-// run starts an evacuation whenever a backend of this node reports a failure, which it checks at each evacuateInterval. It then also drops
-// the old records of which backends a room must avoid. It returns when ctx and all evacuations have ended.
+// run watches each backend of this node for as long as it is unhealthy. It also drops the old records of which backends a room must
+// avoid. It returns when ctx and all evacuations have ended.
 func (e *evacuator) run(ctx context.Context) {
 	defer e.workers.Wait()
-	for tick := time.Tick(evacuateInterval); chans.Wait(ctx, tick); {
+	for tick := time.Tick(watchInterval); chans.Wait(ctx, tick); {
 		e.stays.sweep()
 		for _, id := range e.cluster.Table().BackendsAt(e.cluster.LeaseID()) {
-			e.startIfFailed(ctx, id)
+			e.watchIfUnhealthy(ctx, id)
 		}
 	}
 }
 
-func (e *evacuator) startIfFailed(ctx context.Context, id wire.BackendID) {
+func (e *evacuator) watchIfUnhealthy(ctx context.Context, id wire.BackendID) {
 	t := e.owner.Tunnel(id)
-	if t == nil || e.targets.load(id) != wire.LoadFailed {
+	from, _ := e.cluster.Table().Backend(id)
+	load := e.targets.load(id)
+	if t == nil || load < wire.LoadDegraded || load == wire.LoadDegraded && from.Rows == 0 {
 		return
 	}
 
@@ -50,11 +55,30 @@ func (e *evacuator) startIfFailed(ctx context.Context, id wire.BackendID) {
 	}
 	e.workers.Go(func() {
 		defer e.running.Release(id)
-		e.evacuate(ctx, t)
+		e.watch(ctx, t, failedBackend{localNode: e.localNode, app: from.App, id: id})
 	})
 }
 
-func (e *evacuator) evacuate(ctx context.Context, t *owner.Tunnel) {
+// watch evacuates an unhealthy backend if it fails. It asks the others to write before that, while a shared outage would still show.
+func (e *evacuator) watch(ctx context.Context, t *owner.Tunnel, b failedBackend) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	b.witnesses = &witnesses{load: b.load, others: b.othersWithStore, awaitWrite: b.calls.awaitWrite}
+	if t.HasStore() {
+		asking.Go(func() { b.witnesses.run(ctx) })
+	}
+	for b.load() == wire.LoadDegraded && ctx.Err() == nil {
+		chans.Sleep(ctx, watchInterval)
+	}
+	if b.load() == wire.LoadFailed {
+		e.evacuate(ctx, t, b)
+	}
+}
+
+func (e *evacuator) evacuate(ctx context.Context, t *owner.Tunnel, b failedBackend) {
 	from, _ := e.cluster.Table().Backend(t.Backend)
 	firstWindow := 1
 	if t.Conn.Features()&wire.FeatureProxy != 0 { // an agent loads a room without its server, so a step would prove nothing
@@ -63,8 +87,8 @@ func (e *evacuator) evacuate(ctx context.Context, t *owner.Tunnel) {
 
 	log := e.log.With("app", from.App.String(), "backend", uint64(from.ID), "name", from.BackendName)
 	app, _ := e.cluster.Table().App(from.App)
-	hasStore := t.HasStore() && from.Store == cmp.Or(app.Store, from.Store) // after adopt-store, the rooms load from the new store
-	newEvacuation(failedBackend{localNode: e.localNode, app: from.App, id: from.ID, hasStore: hasStore}, firstWindow, log).run(ctx)
+	b.hasStore = t.HasStore() && from.Store == cmp.Or(app.Store, from.Store) // after adopt-store, the rooms load from the new store
+	newEvacuation(b, firstWindow, log).run(ctx)
 }
 
 // failedBackend lists and moves the rooms of one failed backend of this node, as an evacuation's source. Its fields are constant.
@@ -73,6 +97,8 @@ type failedBackend struct {
 	app      wire.AppID     // of the backend
 	id       wire.BackendID // never 0
 	hasStore bool           // it had its app's store when the evacuation began; otherwise a move discards the room's state
+
+	witnesses *witnesses // they count only if hasStore
 }
 
 // load returns the backend's reported load. It returns 0 once the backend has left this node, which ends the evacuation.
@@ -81,6 +107,12 @@ func (b failedBackend) load() uint32 {
 		return 0
 	}
 	return b.targets.load(b.id)
+}
+
+func (b failedBackend) othersWithStore() []placement.Candidate {
+	return slices.DeleteFunc(b.cluster.Loads.Candidates(b.app), func(c placement.Candidate) bool {
+		return c.ID == b.id || !c.IsUsable() || c.LacksStore
+	})
 }
 
 func (b failedBackend) key(id wire.RoomID) room.Key { return room.Key{App: b.app, ID: id} }
@@ -95,6 +127,9 @@ func (b failedBackend) rooms(ctx context.Context) ([]wire.RoomID, error) {
 	})
 	if !hasTarget || b.cluster.Table().Level() < placement.TransferLevel {
 		return nil, errNoTarget
+	}
+	if b.hasStore && !b.witnesses.isAlone() {
+		return nil, errSharedOutage
 	}
 
 	rooms := b.usedThenEmpty()
@@ -129,6 +164,9 @@ func (b failedBackend) usedThenEmpty() (rooms []wire.RoomID) {
 
 func (b failedBackend) target(id wire.RoomID, except []wire.BackendID) wire.BackendID {
 	except = slices.Concat(except, b.barred(id))
+	if b.hasStore {
+		except = append(except, b.witnesses.unproven()...)
+	}
 	return cmp.Or(b.targets.HealthyTarget(b.key(id), except), b.targets.StandbyTarget(b.key(id), except))
 }
 

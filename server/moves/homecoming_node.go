@@ -27,6 +27,9 @@ func (l *localRooms) listAway() []awayRoom {
 		if t := l.owner.Tunnel(backend); t == nil || cannotSave(t) {
 			continue
 		}
+		if l.targets.load(backend) >= wire.LoadDegraded { // without its store, a move would stop or rewind the room
+			continue
+		}
 
 		isUsed := map[room.Key]bool{}
 		for _, r := range l.owner.Rooms(backend) {

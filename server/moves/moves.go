@@ -9,6 +9,7 @@
 //	unstarted.go                       the targets and the calls for a room whose process has failed to start
 //	evacuator.go        evacuator      finds this node's failed backends, and moves their rooms
 //	evacuation.go       evacuation     how fast the rooms leave one failed backend
+//	witnesses.go        witnesses      whether a failed backend alone has lost the store
 //	stays.go            stays          keeps an evacuated room from going back at once
 //	homecoming.go       homecoming     when each room returns to its named home
 //	homecoming_node.go  localRooms     moves this node's rooms for the homecoming
@@ -98,7 +99,7 @@ func cannotSave(t *owner.Tunnel) bool { return t != nil && !tunnel.SavesRooms(t.
 func (d *Dispatcher) Handlers() []rpc.Handler {
 	return []rpc.Handler{
 		methodMove.Action(d.moveLocal), methodHandover.Action(d.acceptHandover),
-		methodArrival.Action(d.awaitLocalArrival), methodSettle.Action(d.settleLocal),
+		methodArrival.Action(d.awaitLocalArrival), methodSettle.Action(d.settleLocal), methodWrite.Action(d.awaitLocalWrite),
 		methodNote.Action(d.acceptNote), methodProof.Action(d.acceptProof),
 	}
 }
@@ -106,8 +107,9 @@ func (d *Dispatcher) Handlers() []rpc.Handler {
 // Follow moves a room from a backend of this node to one in the region of its users, within Timeout, or fails with owner.ErrNoTarget if
 // none there fits. If an operator has set the room's home, that region also becomes its new home.
 func (d *Dispatcher) Follow(ctx context.Context, q owner.FollowRequest) error {
+	row, _ := d.cluster.Table().Lookup(q.App, q.ID)
 	to := d.followTarget(q)
-	if to == 0 {
+	if to == 0 || d.load(row.Backend) >= wire.LoadDegraded { // a backend that cannot save would stop or rewind the room
 		return owner.ErrNoTarget
 	}
 
@@ -177,6 +179,14 @@ func (d *Dispatcher) acceptHandover(ctx context.Context, q owner.Handover) error
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	return d.owner.ProbeStore(ctx, q.To)
+}
+
+func (d *Dispatcher) awaitLocalWrite(ctx context.Context, id wire.BackendID) error {
+	t := d.owner.Tunnel(id)
+	if t == nil {
+		return owner.ErrTargetSilent
+	}
+	return t.Conn.ProbeWrites(ctx)
 }
 
 func (d *Dispatcher) awaitLocalArrival(ctx context.Context, q owner.MoveRequest) error {

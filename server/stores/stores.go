@@ -1,5 +1,4 @@
-// Package stores gives an app another store: at an operator's command, or automatically under 'trunkline dev'. It also makes backends
-// without rooms check their store while another backend of the app has rooms and is unhealthy.
+// Package stores gives an app another store: at an operator's command, or automatically under 'trunkline dev'.
 //
 // Each node looks after the backends whose tunnels it has. The package has no goroutines.
 package stores
@@ -31,39 +30,21 @@ type Watcher struct {
 // Run checks the node's backends at each interval, until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
 	for tick := time.Tick(interval); chans.Wait(ctx, tick); {
-		w.sweep(ctx)
+		if w.AdoptsAny {
+			w.sweep(ctx)
+		}
 	}
 	return nil
 }
 
 func (w *Watcher) sweep(ctx context.Context) {
 	table := w.Cluster.Table()
-	givesWay := map[wire.AppID]bool{}
-
 	for _, id := range table.BackendsAt(w.Cluster.LeaseID()) {
 		b, _ := table.Backend(id)
-		t := w.Router.Owner().Tunnel(id)
-		if t == nil || b.StoreFault != wire.StoreSound {
-			continue
-		}
-		if w.AdoptsAny {
+		if w.Router.Owner().Tunnel(id) != nil && b.StoreFault == wire.StoreSound {
 			w.adoptIfUnserved(ctx, b)
 		}
-		if b.Store == 0 {
-			continue
-		}
-
-		if _, known := givesWay[b.App]; !known {
-			givesWay[b.App] = slices.ContainsFunc(w.Cluster.Loads.Candidates(b.App), isGivingWay)
-		}
-		if givesWay[b.App] { // if the store fails for all, this backend must not look like a way out
-			t.Conn.FindRooms(nil) // an empty list asks for a check of the store
-		}
 	}
-}
-
-func isGivingWay(c placement.Candidate) bool {
-	return c.Rows > 0 && c.ReportedLoad >= wire.LoadDegraded
 }
 
 func servesStore(c placement.Candidate) bool {

@@ -11,17 +11,11 @@ import (
 
 // These times decide when the checks of the store change a backend's Health. sdk/js/backend/commit/health.js has the same rules and times.
 const (
-	// failAfter is how long a backend keeps its rooms while its store fails, counted from the start of the failed check. If the store
-	// fails for all backends, they all report the failure within that time.
-	failAfter = 3 * time.Second
-	// failAfterHang is how long the backend keeps its rooms after the end of a check that has hung, or has taken long to fail.
-	failAfterHang = 2 * time.Second
-	// recoverAfter is how long a store must work again before its backend is Healthy and takes new rooms. If the store has recovered for
-	// all backends, none of them is still Failed by then.
+	// failAfter is how long a backend keeps its rooms while its store fails, counted from the start of the failed check. It lets the
+	// backend reconnect after a brief outage, and still lets the rooms move within 10 s.
+	failAfter = 7 * time.Second
+	// recoverAfter is how long a store must work again before its backend is Healthy, so that the health does not flap with each call.
 	recoverAfter = 2 * time.Second
-	// doubtAfter is how long a backend without rooms stays healthy while it waits for the first check that its node has requested.
-	// If the store hangs for all backends, the rooms of the others must not move here before that check has failed.
-	doubtAfter = 500 * time.Millisecond
 )
 
 // Health is the state of a store: Healthy, Degraded or Failed. It has the values of sdk.Health.
@@ -43,7 +37,6 @@ type storeHealth struct {
 	failsAt      time.Time  // when the health becomes Failed; zero while the store works
 	failedCall   callKind   // the kind of call that failed in the last check, or 0 if that check found another store
 	worksSince   time.Time  // the end of the last failure, or zero
-	doubtAt      time.Time  // the end of doubtAfter; zero unless an idle backend is running a check that its node has requested
 	failedChecks int        // never falls
 }
 
@@ -51,25 +44,12 @@ func (h *storeHealth) get() Health {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case !h.degraded && !h.doubtAt.IsZero() && time.Now().After(h.doubtAt):
-		return Degraded
 	case !h.degraded:
 		return Healthy
 	case h.failsAt.IsZero() || time.Now().Before(h.failsAt):
 		return Degraded
 	}
 	return Failed
-}
-
-// setDoubt(true) marks the start of a check that the node has requested of an idle backend. The health becomes Degraded if
-// setDoubt(false) does not follow within doubtAfter.
-func (h *storeHealth) setDoubt(doubts bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.doubtAt = time.Time{}
-	if doubts {
-		h.doubtAt = time.Now().Add(doubtAfter)
-	}
 }
 
 func (h *storeHealth) failures() int {
@@ -85,7 +65,7 @@ func (h *storeHealth) checkFailed(err error, took time.Duration) {
 		h.log.Error("the store fails, so this backend gives way to healthy ones", "err", err)
 	}
 	if h.failsAt.IsZero() {
-		h.failsAt = time.Now().Add(max(failAfter-took, failAfterHang))
+		h.failsAt = time.Now().Add(failAfter - min(took, hangAfter)) // a longer check has made progress
 	}
 	call, _ := errors.AsType[bucketError](err)
 	h.failedCall = call.kind

@@ -46,8 +46,8 @@ func (e bucketError) Unwrap() error { return e.error }
 // StoreMonitor is the store.Bucket of a backend's rooms, and derives the backend's health from it. Only the monitor's own checks can mark
 // the store as failed, because a room's call may fail for a reason specific to that room. A room's successful call can end a failure.
 //
-// A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
-// works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+// A check reads the store's ID. It also writes a file if a room's call has failed or is slow, so a store that works is not charged for
+// writes. A healthy backend without rooms makes no checks, so that its database can sleep.
 type StoreMonitor struct {
 	watchedBucket // for the calls of rooms
 	identity      storeIdentity
@@ -57,8 +57,6 @@ type StoreMonitor struct {
 
 	mustWrite  atomic.Bool   // a room's call has failed or is slow, and no room has written since
 	due        chan struct{} // starts a check before its time
-	requested  atomic.Bool   // the node wants a check, even without rooms
-	idle       atomic.Bool   // the last check was skipped, because the backend had no rooms
 	hungChecks atomic.Int64  // calls of checks that have not returned
 
 	retryWorkedAt atomic.Pointer[time.Time] // when a room has last committed after the bucket had rejected it; the rooms set it
@@ -210,7 +208,7 @@ func (m *StoreMonitor) confirmNewRoom(ctx context.Context, room wire.RoomID) err
 }
 
 // Run checks the store about every checkInterval until ctx ends, and updates the health with each conclusive result. A check also writes
-// a file on request or while the store is unhealthy. Other checks are skipped while rooms, the number of the backend's rooms, returns 0.
+// a file after a room's failed call, or while the store is unhealthy. Other checks are skipped while the backend has no rooms.
 func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 	wrote := false
 	for {
@@ -219,19 +217,13 @@ func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 			return
 		}
 
-		requested := m.requested.Swap(false)
 		mustWrite := m.mustWrite.Swap(false)
-		wrote = mustWrite || requested || m.Health() != Healthy
-		needless := !wrote && rooms() == 0
-		wasIdle := m.idle.Swap(needless)
-		if needless {
+		wrote = mustWrite || m.Health() != Healthy
+		if !wrote && rooms() == 0 {
 			// Skip the check of a healthy backend without rooms, so that its database can sleep.
 			continue
 		}
 
-		// An idle backend has not checked its store lately, so it becomes Degraded if this check is slow. That keeps the rooms of other
-		// backends from moving here while the store hangs for all.
-		m.health.setDoubt(wasIdle && requested)
 		start := time.Now()
 		err := m.check(ctx, wrote)
 
@@ -241,20 +233,12 @@ func (m *StoreMonitor) Run(ctx context.Context, rooms func() int) {
 		} else if conclusive {
 			m.health.checkPassed()
 		}
-		m.health.setDoubt(false)
 	}
 }
 
-// RequestCheck makes the next check of the store write a file, and run even if the backend has no rooms. A monitor that has skipped its
-// last check starts this one at once.
-func (m *StoreMonitor) RequestCheck() {
-	m.requested.Store(true)
-	chans.TrySend(m.due, struct{}{})
-}
-
 // pause waits for checkInterval until the next check is due, and returns false if ctx ends. Unless the last check wrote, it ends early when
-// a room's call has failed or is slow, or when the node requests a check of an idle monitor. The pause grows while checks of an unhealthy
-// store hang, because each call to a hung mount keeps a thread.
+// a room's call has failed or is slow. The pause grows while checks of an unhealthy store hang, because each call to a hung mount keeps
+// a thread.
 func (m *StoreMonitor) pause(ctx context.Context, wrote bool) bool {
 	pause := checkInterval
 	due := m.due
@@ -271,7 +255,7 @@ func (m *StoreMonitor) pause(ctx context.Context, wrote bool) bool {
 		case <-end:
 			return true
 		case <-due:
-			if m.mustWrite.Load() || m.requested.Load() && m.idle.Load() {
+			if m.mustWrite.Load() {
 				return true
 			}
 		case <-ctx.Done():

@@ -150,8 +150,8 @@ func TestBackendWithoutRoomsLetsItsStoreSleep(t *testing.T) {
 		expectCalls(5500*time.Millisecond, 5)
 		rooms.Store(0)
 		expectCalls(time.Hour, 0)
-		m.RequestCheck()
-		expectCalls(time.Hour, 4) // one check that writes
+		m.ProbeWrites(t.Context())
+		expectCalls(time.Hour, 5) // the store's ID, and two files that are created and deleted
 
 		awake := time.Now().Add(5 * time.Second)
 		bucket.fault.Store(new(func(string, string) error { time.Sleep(time.Until(awake)); return nil }))
@@ -168,8 +168,8 @@ func TestSpareDoesNotLookHealthyWhileItsStoreHangs(t *testing.T) {
 		m, bucket := startMonitorWith(t, func() int { return 0 })
 		bucket.fault.Store(new(func(string, string) error { <-t.Context().Done(); return nil }))
 		time.Sleep(time.Minute + time.Millisecond)
-		m.RequestCheck()
-		time.Sleep(failAfterHang / 2)
+		go m.ProbeWrites(t.Context())
+		time.Sleep(checkInterval + hangAfter + time.Millisecond)
 		for range 20 {
 			if m.Health() == Healthy {
 				t.Fatal("the backend is healthy")

@@ -40,7 +40,7 @@ func (m *StoreMonitor) ProbeWrites(ctx context.Context) bool {
 
 		wasFailing := m.probe.isFailing.Swap(err != nil)
 		if err != nil && !wasFailing && ctx.Err() == nil {
-			m.health.log.Warn("the store failed a write for the health URL", "err", err)
+			m.health.log.Warn("the store failed a write that the node has requested", "err", err)
 		}
 		return err == nil
 	}

@@ -7,21 +7,15 @@
 /** Special values of a backend's load. DEGRADED asks for no new rooms, and FAILED also gives up the current rooms. */
 export const DEGRADED = 2 ** 32 - 2, FAILED = 2 ** 32 - 1;
 
+/** A check hangs after this time in which no call makes progress. */
+export const HANG_AFTER_MS = 5500;
 /**
- * After a failed check of the store, a backend reports FAILED at the later of two times: FAIL_AFTER_MS after the check's start, and
- * FAIL_AFTER_HANG_MS after its end. If the store fails for all backends, this gives each of them time to report the failure first.
+ * How long a backend keeps its rooms while its store fails, counted from the start of the failed check. It lets the backend reconnect
+ * after a brief outage, and still lets the rooms move within 10 s.
  */
-const FAIL_AFTER_MS = 3000, FAIL_AFTER_HANG_MS = 2000;
-/**
- * How long a store must work again before its backend takes rooms. If the store has recovered for all backends, none of them still
- * reports FAILED by then.
- */
+const FAIL_AFTER_MS = 7000;
+/** How long a store must work again before its backend takes rooms, so that the health does not flap with each call. */
 const RECOVER_AFTER_MS = 2000;
-/**
- * How long a backend without rooms stays healthy while it waits for the first check that its node has requested. If the store hangs for
- * all backends, the rooms of the others must not move here before that check has failed.
- */
-const DOUBT_AFTER_MS = 500;
 
 /** The error for a call to the store that has had no result for too long. */
 export class HangError extends Error {
@@ -40,7 +34,6 @@ export class StoreHealth {
   /** The kind of call that failed in the last check, or undefined if the check found another store. @type {CallKind | undefined} */
   #failedCall;
   #worksSince = 0;
-  #doubtAt = Infinity;
 
   /** @param {Log} log */
   constructor(log) {
@@ -49,13 +42,8 @@ export class StoreHealth {
 
   /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
   get load() {
-    if (!this.#degraded) return performance.now() > this.#doubtAt ? DEGRADED : 0;
+    if (!this.#degraded) return 0;
     return performance.now() >= (this.#failsAt ?? Infinity) ? FAILED : DEGRADED;
-  }
-
-  /** With true, makes the backend report DEGRADED after DOUBT_AFTER_MS, unless a call with false comes first. @param {boolean} doubts */
-  setDoubt(doubts) {
-    this.#doubtAt = doubts ? performance.now() + DOUBT_AFTER_MS : Infinity;
   }
 
   /** @param {unknown} error @param {number} tookMs @param {CallKind} [kind] */
@@ -64,7 +52,7 @@ export class StoreHealth {
     this.#degraded = true;
     this.failedChecks++;
     this.#failedCall = kind;
-    this.#failsAt ??= performance.now() + Math.max(FAIL_AFTER_MS - tookMs, FAIL_AFTER_HANG_MS);
+    this.#failsAt ??= performance.now() + FAIL_AFTER_MS - Math.min(tookMs, HANG_AFTER_MS); // a longer check has made progress
   }
 
   checkPassed() {

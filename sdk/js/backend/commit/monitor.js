@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { GenerationGuard, RewoundError } from "./generation.js";
-import { FAILED, HangError, StoreHealth } from "./health.js";
+import { FAILED, HANG_AFTER_MS, HangError, StoreHealth } from "./health.js";
 import { StoreIdentity, intactEpoch } from "./identity.js";
 import { WRITE_PROBE_ROOM, WriteProbe } from "./probe.js";
 import { allowPeeks, createAndPeek } from "../store/peek.js";
@@ -24,8 +24,8 @@ export { DEGRADED, FAILED } from "./health.js";
 
 /** The pause between two checks, and the age at which a room's call counts as slow. */
 const CHECK_INTERVAL_MS = 1000;
-/** A check hangs after HANG_AFTER_MS in which no call makes progress. Timer steps count that time, so a blocked event loop is no hang. */
-const HANG_AFTER_MS = 5500, HANG_STEP_MS = 250;
+/** Timer steps count the time for which a check has hung, so a blocked event loop is no hang. */
+const HANG_STEP_MS = 250;
 /** A room's call to the store times out after HUNG_CALL_MS if a check has failed meanwhile, and otherwise after MAX_CALL_MS. */
 const HUNG_CALL_MS = 10_000, MAX_CALL_MS = 60_000;
 
@@ -36,8 +36,8 @@ class BusyError extends Error {}
  * Wraps the bucket of a backend's rooms. Only the monitor's own checks can mark the store as failed, because a room's call may fail for
  * a reason that is specific to that room. A room's successful call does count as evidence that the store works.
  *
- * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
- * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+ * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, so a store that works is not charged for
+ * writes. A healthy backend without rooms makes no checks, so that its database can sleep.
  * @implements {Bucket}
  */
 export class StoreMonitor {
@@ -55,10 +55,6 @@ export class StoreMonitor {
   #identity;
   /** Whether a room's call has failed or is slow, and no room has written since. */
   #mustWrite = false;
-  /** Whether the node has requested a check, which then runs even without rooms. */
-  #requested = false;
-  /** Whether the last check was skipped because the backend had no rooms. */
-  #idle = false;
   #endPause = () => {};
   /** The number of calls that checks have made and that have not returned. */
   #hungChecks = 0;
@@ -101,7 +97,7 @@ export class StoreMonitor {
 
   /**
    * Checks the store about every second until the signal aborts, and updates the health with each conclusive result. A check also writes a
-   * file on request or while the store is unhealthy. Other checks are skipped while the backend has no rooms.
+   * file after a room's failed call, or while the store is unhealthy. Other checks are skipped while the backend has no rooms.
    * @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms
    */
   async run(id, signal, hasRooms = () => true) {
@@ -110,14 +106,9 @@ export class StoreMonitor {
       await this.#pause(writes);
       if (signal.aborted) return;
 
-      writes = this.#mustWrite || this.#requested || this.#health.load !== 0;
-      const wasIdle = this.#idle;
-      this.#idle = !writes && !hasRooms();
-      if (this.#idle) continue;
-
-      this.#health.setDoubt(wasIdle && this.#requested);
+      writes = this.#mustWrite || this.#health.load !== 0;
+      if (!writes && !hasRooms()) continue;
       this.#mustWrite = false;
-      this.#requested = false;
 
       const start = performance.now();
       try {
@@ -127,7 +118,6 @@ export class StoreMonitor {
         const hasFailed = !signal.aborted && !(error instanceof BusyError);
         if (hasFailed) this.#health.checkFailed(error, performance.now() - start, this.#errors.get(Object(error)));
       }
-      this.#health.setDoubt(false);
     }
   }
 
@@ -203,16 +193,12 @@ export class StoreMonitor {
 
   /**
    * Answers a node that asks which rooms the store has. It returns a copy of the list with each room's stored epoch, or 0 for a missing
-   * room, and returns undefined if the store fails. An empty list gets no answer, and requests a check even without rooms.
+   * room, and returns undefined if the store fails. An empty list, with which a node asks older SDKs for a check, gets no answer.
    * WRITE_PROBE_ROOM gets the epoch 1 once the backend has written to the store.
    * @param {Uint8Array} list the payload of a Hold frame
    */
   async findRooms(list) {
-    if (!list.length) {
-      this.#requested = true;
-      if (this.#idle) this.#endPause();
-      return undefined;
-    }
+    if (!list.length) return undefined;
 
     const answer = Buffer.from(list);
     if (answer.length === 16 && answer.readBigUInt64BE() === WRITE_PROBE_ROOM) {
@@ -255,8 +241,7 @@ export class StoreMonitor {
 
   /**
    * Waits for CHECK_INTERVAL_MS until the next check is due. Unless the last check wrote, the pause ends early when a room's call has
-   * failed or is slow, or when the node requests a check of an idle monitor. The pause grows while checks of an unhealthy store hang,
-   * because each call to a hung mount occupies a thread.
+   * failed or is slow. The pause grows while checks of an unhealthy store hang, because each call to a hung mount occupies a thread.
    * @param {boolean} wrote whether the last check has tried to write @returns {Promise<void>}
    */
   #pause(wrote) {

@@ -41,7 +41,7 @@ export class WriteProbe {
       this.#isFailing = false;
       return true;
     } catch (error) {
-      if (!this.#isFailing) log.warn(`trunkline: the store failed a write for the health URL: ${error}`);
+      if (!this.#isFailing) log.warn(`trunkline: the store failed a write that the node has requested: ${error}`);
       this.#isFailing = true;
       return false;
     } finally {

@@ -87,10 +87,13 @@ describe("with fake time", () => {
     });
   }
 
+  const WRITE_PROBE = Buffer.from("fffffffffffffffe0000000000000001", "hex");
+
   test("a spare does not look healthy while its store hangs", async (t) => {
     const { monitor, pass } = start(t, () => new Promise(() => {}), () => false);
     await pass(5050);
-    await monitor.findRooms(Buffer.alloc(0));
+    void monitor.findRooms(WRITE_PROBE);
+    await pass(6000); // the probe's slow call starts a check
     for (let seconds = 0; seconds < 20; seconds++) {
       await pass(1000);
       assert.notEqual(monitor.health, 0);
@@ -105,9 +108,9 @@ describe("with fake time", () => {
     hasRooms = false;
     await pass(120_000);
     assert.equal(calls, 5);
-    await monitor.findRooms(Buffer.alloc(0));
+    await monitor.findRooms(WRITE_PROBE);
     await pass(5000);
-    assert.equal(calls, 9); // one check that writes
+    assert.equal(calls, 10); // the store's ID, and two files that are created and deleted
 
     waking = delay(5000);
     hasRooms = true;

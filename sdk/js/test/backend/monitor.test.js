@@ -117,11 +117,12 @@ describe("the store's health", () => {
     assert.equal(sent(ROOM_STORE), undefined);
   });
 
-  test("a requested check finds that writes fail, and a node's question shows that reads do", async (t) => {
-    const { store, state } = await start(t), question = Buffer.alloc(16, 0xff);
+  test("a probe finds that writes fail, and a node's question shows that reads do", async (t) => {
+    const { store, state } = await start(t), question = Buffer.alloc(16, 0xff), startedAt = performance.now();
+    await until(() => performance.now() - startedAt > 1000); // a recent success would excuse the failed check
     assert(await store.findRooms(question));
     state.fault = (operation) => operation === "create" && fail();
-    await store.findRooms(Buffer.alloc(0));
+    await store.findRooms(Buffer.from("fffffffffffffffe0000000000000001", "hex"));
     await until(() => store.health === DEGRADED);
     state.fault = fail;
     assert.equal(await store.findRooms(question), undefined);

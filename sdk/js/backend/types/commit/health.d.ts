@@ -4,6 +4,8 @@ export type CallKind = "create" | "read" | "list" | "delete";
 /** @typedef {"create" | "read" | "list" | "delete"} CallKind */
 /** Special values of a backend's load. DEGRADED asks for no new rooms, and FAILED also gives up the current rooms. */
 export declare const DEGRADED: number, FAILED: number;
+/** A check hangs after this time in which no call makes progress. */
+export declare const HANG_AFTER_MS = 5500;
 /** The error for a call to the store that has had no result for too long. */
 export declare class HangError extends Error {
     constructor();
@@ -16,8 +18,6 @@ export declare class StoreHealth {
     constructor(log: Log);
     /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
     get load(): number;
-    /** With true, makes the backend report DEGRADED after DOUBT_AFTER_MS, unless a call with false comes first. @param {boolean} doubts */
-    setDoubt(doubts: boolean): void;
     /** @param {unknown} error @param {number} tookMs @param {CallKind} [kind] */
     checkFailed(error: unknown, tookMs: number, kind?: CallKind): void;
     checkPassed(): void;

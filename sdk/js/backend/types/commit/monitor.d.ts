@@ -22,8 +22,8 @@ export type Hold = {
  * Wraps the bucket of a backend's rooms. Only the monitor's own checks can mark the store as failed, because a room's call may fail for
  * a reason that is specific to that room. A room's successful call does count as evidence that the store works.
  *
- * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, or on the node's request, so a store that
- * works is not charged for writes. A healthy backend without rooms makes no checks, so that its database can sleep.
+ * A check reads the store's ID. It also writes a file if a room's call has failed or is slow, so a store that works is not charged for
+ * writes. A healthy backend without rooms makes no checks, so that its database can sleep.
  * @implements {Bucket}
  */
 export declare class StoreMonitor implements Bucket {
@@ -48,7 +48,7 @@ export declare class StoreMonitor implements Bucket {
     get health(): number;
     /**
      * Checks the store about every second until the signal aborts, and updates the health with each conclusive result. A check also writes a
-     * file on request or while the store is unhealthy. Other checks are skipped while the backend has no rooms.
+     * file after a room's failed call, or while the store is unhealthy. Other checks are skipped while the backend has no rooms.
      * @param {number} id the store's ID at the start @param {AbortSignal} signal @param {() => boolean} hasRooms
      */
     run(id: number, signal: AbortSignal, hasRooms?: () => boolean): Promise<void>;
@@ -80,7 +80,7 @@ export declare class StoreMonitor implements Bucket {
     confirmNewRoom(room: string): Promise<void>;
     /**
      * Answers a node that asks which rooms the store has. It returns a copy of the list with each room's stored epoch, or 0 for a missing
-     * room, and returns undefined if the store fails. An empty list gets no answer, and requests a check even without rooms.
+     * room, and returns undefined if the store fails. An empty list, with which a node asks older SDKs for a check, gets no answer.
      * WRITE_PROBE_ROOM gets the epoch 1 once the backend has written to the store.
      * @param {Uint8Array} list the payload of a Hold frame
      */
