@@ -118,6 +118,8 @@ type EventQuery struct {
 	Backend  string    // backend name; matches Event.Backend and Event.Previous
 	Kinds    []string  // ?kind=, separated by commas
 	From, To time.Time // RFC 3339; default: the last 24 hours
+	// UserPrefix also selects the users whose ID or display name begins with User.
+	UserPrefix bool
 	// After is the position after which the response begins: CursorStart, or the cursor of an earlier response to the same query, from
 	// any node. Without it, the response has the newest events.
 	After string
@@ -129,6 +131,9 @@ func (q EventQuery) Values() url.Values {
 	values := rangeValues(q.From, q.To, map[string]string{
 		"app": q.App, "user": q.User, "room": q.Room, "backend": q.Backend, "kind": strings.Join(q.Kinds, ","), "after": q.After,
 	})
+	if q.UserPrefix {
+		values.Set("userPrefix", "true")
+	}
 	return withLimit(values, q.Limit)
 }
 

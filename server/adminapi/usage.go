@@ -53,7 +53,7 @@ func (h *roomHandler) listEvents(r *http.Request, f sessionFilter, from, to time
 	query := r.URL.Query()
 	list, err := h.usage.Events(r.Context(), f.App, admin.EventQuery{
 		User: f.User, Room: f.Room, Backend: query.Get("backend"), Kinds: splitList(query.Get("kind")),
-		From: from, To: to, After: query.Get("after"), Limit: f.Limit,
+		From: from, To: to, After: query.Get("after"), Limit: f.Limit, UserPrefix: query.Get("userPrefix") == "true",
 	})
 	if err != nil {
 		return nil, err

@@ -96,12 +96,19 @@ func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []re
 	return chunks, end
 }
 
+func (f *eventFilter) matchesUser(id, name string) bool {
+	if f.UserPrefix {
+		return strings.HasPrefix(id, f.User) || strings.HasPrefix(strings.ToLower(name), strings.ToLower(f.User))
+	}
+	return f.User == "" || f.User == id || strings.EqualFold(f.User, name)
+}
+
 func (f *eventFilter) matching(chunk record) (found []admin.Event) {
 	app := chunk.App.String()
 	room := f.room(chunk.App)
 	for e := range decodeEvents(chunk.Data) {
 		if !e.Time.Before(f.From) && e.Time.Before(f.To) &&
-			(f.User == "" || f.User == e.User || strings.EqualFold(f.User, e.Name)) &&
+			f.matchesUser(e.User, e.Name) &&
 			(room == "" || room == e.Room) &&
 			(f.Backend == "" || f.Backend == e.Backend || f.Backend == e.Previous) &&
 			(len(f.Kinds) == 0 || slices.Contains(f.Kinds, e.Kind)) {

@@ -390,6 +390,16 @@ func TestLongerStepNeverHasALowerPeak(t *testing.T) {
 	check()
 }
 
+func TestUserMatchesByPrefix(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	nodes[0].publish(game, admin.Event{Time: c.now, Kind: admin.EventJoined, User: "Id-7", Name: "Zoë McKay"})
+	for user, want := range map[string]int{"ZOË m": 1, "Id": 1, "id": 0, "McKay": 0} {
+		if got := len(nodes[0].events(game, admin.EventQuery{User: user, UserPrefix: true}).Events); got != want {
+			t.Errorf("%q has %d events, want %d", user, got, want)
+		}
+	}
+}
+
 func TestNameMatchesInAnyCase(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	nodes[0].publish(game, admin.Event{Time: c.now, Kind: admin.EventJoined, User: "Id", Name: "Zoë McKay"})
