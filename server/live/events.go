@@ -104,7 +104,7 @@ func nodeEvents(before, after State) (list eventList) {
 		case node.Status == admin.NodeSilent:
 			list.warn(allApps, "Node %s does not respond.", node.NodeID)
 		case node.Status == admin.NodeDraining:
-			list.info(allApps, "Node %s is stopping.", node.NodeID)
+			list.info(allApps, "Node %s is draining.", node.NodeID)
 		default:
 			list.info(allApps, "Node %s is live.", node.NodeID)
 		}
