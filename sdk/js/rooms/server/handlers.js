@@ -8,7 +8,7 @@ import { recordBuiltins } from "./state/prototype-pollution.js";
 import { needsNoCommit, receiveMessage } from "./calls/client-calls.js";
 import { DryRun, checkDryRunOption } from "./host/dry-run.js";
 import { Host, isCopy } from "./host/host.js";
-import { inspect, isInspection } from "./host/inspector.js";
+import { inspect, isInspection, releaseIfAbsent } from "./host/inspector.js";
 import { Kind } from "./host/kind.js";
 import { matchmakerHandlers } from "./matching/matchmaker.js";
 import { receiveFailure, receivePost } from "./host/posts.js";
@@ -155,7 +155,7 @@ function save({ record, kind, room, settings, simulation }) {
 async function respond(host, request, caller) {
   if (host.audience && isSpectating(request)) return host.room.skipCommitFor(host.audience.open(request, caller));
   if (!caller.server) return new Response("only the app's rooms and servers can ask a typed room", { status: 403 });
-  if (isInspection(request)) return inspect(host, request);
+  if (isInspection(request)) return inspect(host, request).finally(() => releaseIfAbsent(host));
   if (host.seating?.isAnnouncement(request)) return host.seating.receiveAnnouncement(request);
   return isServerCall(request) ? receiveServerCall(host, request) : answer(host, request);
 }

@@ -29,10 +29,19 @@ export async function inspect(host, request) {
   if (request.method !== "GET" && !isRecord(body)) return fail(400, "invalid", "send a GET, or a POST with a JSON object");
   if (body?.op === "call") return callMethod(host, body);
 
-  if (!host.isUsed || host.record.phase === "missing") return fail(404, "not-found", "the room does not exist");
+  if (!exists(host)) return fail(404, "not-found", "the room does not exist");
   if (!body) return respond(describe(host));
   if (host.record.phase === "deleted") return fail(503, "deleting", "the room is being deleted");
   return await change(host, body) ?? respond({ revision: revisionOf(host) });
+}
+
+/** @param {Host} host */
+const exists = ({ isUsed, record }) => isUsed && record.phase !== "missing";
+
+/** Unloads a room that an inspection has not found, which nodes would otherwise list as running. @param {Host} host */
+export function releaseIfAbsent(host) {
+  const isAwaited = host.room.sessions.length > 0 || Boolean(host.record.parties?.length);
+  if (!exists(host) && !isAwaited) host.room.release();
 }
 
 /** @param {Host} host */
