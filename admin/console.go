@@ -27,7 +27,7 @@ const (
 )
 
 // contentPolicy is the console's Content-Security-Policy. It lets a page load only the console's own files, and forbids forms, embedding
-// in a frame, and the DOM functions that parse HTML. It ends with connect-src, to which fileHandler adds the origin of the client port.
+// in a frame, and the DOM functions that parse HTML. It ends with connect-src, to which fileHandler adds the nodes' client ports.
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; frame-ancestors 'none'; " +
 	"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'"
 
@@ -65,8 +65,10 @@ func (s *Server) addConsoleRoutes() {
 func (s *Server) fileHandler(extension string, content []byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		policy := contentPolicy
-		if origin := originPattern.FindString(s.cfg.ClientURL(r)); origin != "" {
-			policy += " " + origin + " ws" + strings.TrimPrefix(origin, "http")
+		for _, url := range append([]string{s.cfg.ClientURL(r)}, s.cfg.PeerURLs(r)...) {
+			if origin := originPattern.FindString(url); origin != "" {
+				policy += " " + origin + " ws" + strings.TrimPrefix(origin, "http")
+			}
 		}
 
 		w.Header().Set("Content-Security-Policy", policy)

@@ -16,7 +16,8 @@ type Viewer struct {
 	ReadOnly   bool        `json:"readOnly"` // whether the viewer came by a share link, and can change nothing
 	NodeID     string      `json:"nodeId"`
 	Apps       []ViewerApp `json:"apps"`
-	ClientURL  string      `json:"clientUrl"`  // the only other origin to which the console may connect
+	ClientURL  string      `json:"clientUrl"`  // this node's client port
+	PeerURLs   []string    `json:"peerUrls"`   // other nodes' client ports; the console may connect to no further origins
 	Dev        bool        `json:"dev"`        // whether 'trunkline dev' runs the node
 	DevActions bool        `json:"devActions"` // whether the viewer can stop the backends of bots, and cut links
 }

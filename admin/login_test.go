@@ -19,6 +19,7 @@ func newConsoleServer(t testing.TB, f *fakeNode) *Server {
 	cfg := f.config()
 	cfg.Token, cfg.ConsoleFiles = goodToken, map[string][]byte{"index.html": []byte("page")}
 	cfg.ClientURL = func(r *http.Request) string { return "https://" + r.Host }
+	cfg.PeerURLs = func(*http.Request) []string { return []string{"https://n2.example/edge;script-src *"} }
 	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -153,7 +154,8 @@ func TestOperatorCookieCannotCreateCredentials(t *testing.T) {
 func TestConsoleHasStrictPolicy(t *testing.T) {
 	w := serveRequest(newConsoleServer(t, newFakeNode()), "GET", "/", "Host", "edge.example:1;script-src-elem *")
 	policy := w.Header().Get("Content-Security-Policy")
-	if w.Body.String() != "page" || policy != contentPolicy+" https://edge.example:1 wss://edge.example:1" || strings.Contains(policy, "unsafe") {
+	want := contentPolicy + " https://edge.example:1 wss://edge.example:1 https://n2.example wss://n2.example"
+	if w.Body.String() != "page" || policy != want || strings.Contains(policy, "unsafe") {
 		t.Errorf("status %d, policy %q", w.Code, policy)
 	}
 }

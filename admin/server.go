@@ -85,6 +85,8 @@ type Config struct {
 	ConsoleFiles map[string][]byte
 	// ClientURL returns the URL of the client port for the browser that sent the request.
 	ClientURL func(*http.Request) string
+	// PeerURLs returns the URLs of some other nodes' client ports, to which the playground's players can move.
+	PeerURLs func(*http.Request) []string
 	// NextLive returns the console's live state of an app, or of all apps if app is empty. It waits until it can include at least one
 	// sample that is newer than after.
 	NextLive func(ctx context.Context, app string, after time.Time) (Live, error)

@@ -94,6 +94,13 @@ func (p *Peers) IsUnresponsive(node string) bool {
 	return r.start != 0 && !r.owedSince.IsZero() && time.Since(r.owedSince) > probeTimeout
 }
 
+// URL returns a node's client URL, or "" if the node has never answered a probe.
+func (p *Peers) URL(node string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.reports[node].url
+}
+
 // RegionURLs returns, by region, the client URL of one random node among those given that are ready and have ever answered a probe.
 func (p *Peers) RegionURLs(nodes []Node) map[string]string {
 	p.mu.Lock()

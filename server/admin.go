@@ -42,6 +42,7 @@ func (n *node) initAdmin() (err error) {
 		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), TokenDir: tokenDir,
 		NodeID: s.NodeID, Pprof: s.Pprof,
 		Version: n.proc.Version, Log: n.log, Checks: n.readinessChecks, Collect: n.collectMetrics, ClientURL: n.playgroundURL,
+		PeerURLs: n.playgroundPeers,
 	})
 	return err
 }

@@ -110,6 +110,7 @@ type API struct {
 	id        string
 	log       *slog.Logger
 	clientURL func(*http.Request) string
+	peerURLs  func(*http.Request) []string
 	node      Node
 	cluster   clusterHandler
 	hosts     hostHandler
@@ -123,10 +124,10 @@ type API struct {
 }
 
 // New creates the API and the admin port's server with all routes, and starts nothing. cfg must describe the port, the node's checks and
-// metrics, and ClientURL. New adds the endpoints, the console's files and the other callbacks.
+// metrics, ClientURL and PeerURLs. New adds the endpoints, the console's files and the other callbacks.
 func New(node Node, cfg admin.Config) (_ *API, err error) {
 	c := node.Cluster
-	a := &API{id: cfg.NodeID, log: cfg.Log, clientURL: cfg.ClientURL, node: node}
+	a := &API{id: cfg.NodeID, log: cfg.Log, clientURL: cfg.ClientURL, peerURLs: cfg.PeerURLs, node: node}
 	a.cluster = clusterHandler{node: a.id, cluster: c, maxVoters: node.MaxVoters, leaveCluster: node.Leave}
 	a.hosts = hostHandler{cluster: c, own: node.OwnNames, certificate: node.Certificate, dev: node.Dev, devApp: node.DevApp, log: a.log}
 	a.Live = live.NewHub(a.overview.observe)
@@ -163,7 +164,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 	a.apps = appHandler{
 		node: id, cluster: c, policy: policy, providers: s.Providers, tokens: s.Tokens, webhooks: s.Webhooks, scaling: s.Scaling, usage: s.Usage,
 		dev: a.node.Dev, devApp: a.node.DevApp, log: log, checkCluster: a.node.CheckCluster, clientURL: a.clientURL, signShare: a.Port.SignShare,
-		router: s.Router,
+		router: s.Router, peerURLs: a.peerURLs,
 	}
 	a.users = userHandler{
 		node: id, cluster: c, policy: policy, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,

@@ -40,6 +40,7 @@ type appHandler struct {
 
 	checkCluster func() error
 	clientURL    func(*http.Request) string
+	peerURLs     func(*http.Request) []string
 	signShare    func(app, id string, expires time.Time) admin.Share
 }
 

@@ -46,7 +46,7 @@ func (n Node) appBySecret(fingerprint wire.AppID) (wire.AppID, bool) {
 }
 
 // getViewer tells the console the caller's role (operator or app), whether the caller is logged in or read-only, and the IDs and names of
-// the apps that the caller may see. It adds this node's ID, its client URL, whether it is a dev node, and for an operator whether it can
+// the apps that the caller may see. It adds this node's ID, the client URLs, whether it is a dev node, and for an operator whether it can
 // simulate faults.
 func (h *appHandler) getViewer(r *http.Request) (any, error) {
 	ids, err := selectedApps(r, h.policy.Table)
@@ -57,7 +57,7 @@ func (h *appHandler) getViewer(r *http.Request) (any, error) {
 	caller := admin.CallerOf(r)
 	viewer := admin.Viewer{
 		Role: admin.RoleApp, LoggedIn: caller.LoggedIn, ReadOnly: caller.ReadOnly, NodeID: h.node, Apps: []admin.ViewerApp{},
-		ClientURL: h.clientURL(r), Dev: h.dev != nil,
+		ClientURL: h.clientURL(r), PeerURLs: emptyIfNil(h.peerURLs(r)), Dev: h.dev != nil,
 	}
 	if caller.App == "" {
 		viewer.Role = admin.RoleOperator

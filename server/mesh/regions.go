@@ -107,6 +107,16 @@ func (r *Regions) List() []api.Region {
 	return r.list
 }
 
+// PeerURLs returns the known client URLs of the other nodes, whether they are ready or not.
+func (r *Regions) PeerURLs() (urls []string) {
+	for _, node := range r.Nodes() {
+		if url := r.probed.URL(node.Name); url != "" {
+			urls = append(urls, url)
+		}
+	}
+	return urls
+}
+
 const maxClientURLBytes = 300
 
 // Run regularly probes the other nodes until ctx ends, and so learns their client URLs and which of them respond. It also keeps the list of
