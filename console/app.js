@@ -13,6 +13,7 @@ import * as backends from "./backends.js";
 import * as cluster from "./cluster.js";
 import * as disconnects from "./disconnects.js";
 import { h, render } from "./dom.js";
+import { drainProgress } from "./drain.js";
 import { logIn, loginForm, logOut } from "./login.js";
 import { networkReminder } from "./network.js";
 import * as overview from "./overview.js";
@@ -22,7 +23,7 @@ import * as quality from "./quality.js";
 import { VIEW_PARAMETERS } from "./range.js";
 import * as room from "./room.js";
 import * as rooms from "./rooms.js";
-import { changes, redraw, state, update } from "./state.js";
+import { changes, redraw, selectApp, state, update } from "./state.js";
 import { restartStream } from "./stream.js";
 import * as usage from "./usage.js";
 import { appName, count, hasFailed } from "./widgets.js";
@@ -45,8 +46,8 @@ function navigate() {
   if (parameters.app) parameters.app = parameters.app.trim().toLowerCase();
   const subject = JSON.stringify([name, state.app, Object.entries(parameters).filter(([key]) => !VIEW_PARAMETERS.includes(key))]);
   const sameSubject = subject === route?.subject;
-  route = { name, page: PAGES.get(name), parameters, subject, data: sameSubject ? route.data : undefined };
-  update({ alert: "" });
+  route = { name, page: PAGES.get(name), parameters, subject, data: sameSubject ? route.data : undefined, due: 0 };
+  update({ alert: "", notice: "" });
   if (!sameSubject) scrollTo(0, 0);
 }
 
@@ -62,11 +63,15 @@ async function enter(entered) {
   const { page, parameters } = entered;
   entered.started = true;
   page.enter?.(parameters);
-  let due = 0;
   while (page.load && route === entered) {
-    if (state.connected && state.viewer && !document.hidden && performance.now() >= due) {
+    if (!state.connected) {
+      entered.data = undefined; // it would be stale when the node returns
+      entered.due = 0;
+    } else if (!document.hidden && performance.now() >= entered.due) {
+      entered.due = Infinity;
       entered.data = await page.load(parameters).catch((error) => error);
-      due = performance.now() + (page.reloadInterval ?? 0);
+      // An action during the load has reset `due`.
+      entered.due = Math.min(entered.due, performance.now() + (page.reloadInterval ?? 0));
       redraw();
     }
     await new Promise((resolve) => setTimeout(resolve, RELOAD_INTERVAL));
@@ -79,6 +84,8 @@ function content() {
   if (state.needsLogin) return loginForm();
   if (!state.live?.samples.length) return h("section.muted", `Connecting to ${location.host}…`);
   if (!canOpen([route.name])) return h("section.muted", "A share link cannot use the playground. Log in with the app's secret.");
+  // The playground's players do not depend on this node.
+  if (!state.connected && route.name !== "play") return h("section.bad", `No connection to ${location.host}. This page returns when the node does.`);
   if (!route.started) enter(route);
   if (route.data instanceof Error) return h("section.bad", route.data.message);
   if (route.page.load && !route.data && !route.page.dataIsOptional) return h("section.muted", "Loading…");
@@ -97,7 +104,7 @@ function clusterHealth() {
 function appSelector({ role, apps }) {
   if (role === "app") return apps.map(({ appId }) => h("span.muted", `App ${appName(appId)}`, state.viewer.readOnly && ", read-only"));
   function onchange({ target }) {
-    update({ app: target.value, live: undefined });
+    selectApp(target.value);
     location.hash = PARENTS[route.name] ?? route.name;
     navigate();
     restartStream();
@@ -107,9 +114,15 @@ function appSelector({ role, apps }) {
     apps.map(({ appId }) => h("option", { value: appId, selected: appId === state.app }, appName(appId))));
 }
 
+function banner(name, selector, role) {
+  return state[name] && h(selector, { role },
+    h("span.grow", state[name]),
+    h("button.compact", { onclick: () => update({ [name]: "" }) }, "Dismiss"));
+}
+
 function draw() {
   drawScheduled = false;
-  const { viewer, live, alert } = state;
+  const { viewer, live } = state;
   const current = PARENTS[route.name] ?? route.name;
   const menuLink = ([name, title]) => (name !== "cluster" || viewer.role === "operator") &&
     h("a", { href: `#${name}`, "aria-current": name === current && "page" }, title);
@@ -121,9 +134,7 @@ function draw() {
       networkReminder(live?.network),
       live && clusterHealth(),
       viewer?.loggedIn && h("button.compact", { onclick: logOut }, "Log out")),
-    alert && h("div.alert.row.bad", { role: "alert" },
-      h("span.grow", alert),
-      h("button.compact", { onclick: () => update({ alert: "" }) }, "Dismiss")),
+    h("div.banners", banner("alert", "div.alert.row.bad", "alert"), banner("notice", "div.notice.row", "status"), drainProgress()),
     h("main", { key: state.needsLogin || route.subject }, content()));
 }
 
@@ -131,6 +142,7 @@ changes.addEventListener("change", () => {
   if (!drawScheduled) requestAnimationFrame(draw);
   drawScheduled = true;
 });
+changes.addEventListener("action", () => route.due = 0);
 addEventListener("hashchange", handleHash);
 document.addEventListener("visibilitychange", restartStream);
 handleHash();

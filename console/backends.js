@@ -1,12 +1,17 @@
 // The attached backends, and those that have ended.
 
+import { isOperator } from "./actions.js";
 import { causeText } from "./assignments.js";
 import { h } from "./dom.js";
+import { backendDrainButtons } from "./drain.js";
 import { rangeOf } from "./range.js";
 import { chartSection, errorSection, loadCharts, loadEvents, missingEvents, orError, toolbar } from "./records.js";
 import { state } from "./state.js";
 import { backendStatus } from "./status.js";
-import { appName, backendLink, compareNames, formatNumber, formatRoundTrip, noBackendAdvice, omissions, table, timestamp } from "./widgets.js";
+import {
+  appName, backendLink, compareNames, formatNumber, formatRoundTrip, isOutsideNodesRegion, noBackendAdvice, nodeLabel, omissions, table,
+  timestamp,
+} from "./widgets.js";
 
 export { SLOW_RELOAD as reloadInterval } from "./records.js";
 
@@ -27,12 +32,14 @@ export function backendTable(backends) {
     Backend: ({ appId, backendName }) => backendLink(appId, backendName),
     App: appColumn(),
     Status: backendStatus,
-    Node: ({ nodeId, region }) => nodeId && `${nodeId} (${region})`,
+    Region: backends.some(isOutsideNodesRegion) && (({ region }) => region),
+    Node: nodeLabel,
     Connections: ({ sessions }) => formatNumber(sessions),
     Rooms: ({ rooms }) => formatNumber(rooms),
     "Round trip": ({ rttMillis }) => formatRoundTrip(rttMillis),
     "Grace period": ({ graceMillis }) => graceMillis ? `${formatNumber(graceMillis)} ms` : "–",
     Version: ({ version }) => version || "–",
+    Action: isOperator() && backendDrainButtons,
   });
 }
 

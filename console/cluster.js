@@ -1,6 +1,7 @@
 // The nodes and their links, for operators.
 
 import { h } from "./dom.js";
+import { nodeDrainButtons } from "./drain.js";
 import { rangeOf } from "./range.js";
 import { chartSection, errorSection, loadCharts, orError, toolbar } from "./records.js";
 import { request } from "./state.js";
@@ -21,8 +22,9 @@ export async function load(parameters) {
 }
 
 function status({ status: name, draining, report }) {
+  const isDraining = report ? report.draining : draining; // gossip is slower than the node's own report
   if (name === "live" && !report) return h("span.dot.bad", "silent");
-  return h("span.dot", { class: name === "live" ? "good" : "bad" }, name, draining && ", draining");
+  return h("span.dot", { class: name === "live" ? "good" : "bad" }, name, isDraining && ", draining");
 }
 
 const NODE_COLUMNS = {
@@ -35,6 +37,7 @@ const NODE_COLUMNS = {
   Connections: ({ report }) => formatValue(report?.sessions),
   Tunnels: ({ report }) => formatValue(report?.tunnels),
   Version: ({ version }) => version,
+  Action: ({ nodeId, report }) => report && nodeDrainButtons({ ...report, nodeId }),
 };
 
 function linkCell({ nodeId, report }, peer) {

@@ -19,7 +19,7 @@ const COLUMNS = {
 export const load = ({ app = state.app, room, user }) => request("GET", withQuery("disconnects", { app, room, user, limit: MAX_ROWS }));
 
 export function view({ app, room, user }, list) {
-  const applyFilter = (filter) => location.assign(withQuery("#disconnects", { ...filter, app }));
+  const applyFilter = (filter) => location.assign(withQuery("#disconnects", { user: filter.user.trim(), room: filter.room.trim(), app }));
   return h("section",
     h("h1", "Disconnects"),
     form(applyFilter,

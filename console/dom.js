@@ -36,7 +36,7 @@ const DIRECTED = new RegExp(`(${BIDI_CONTROL.source}|${RIGHT_TO_LEFT}(?:[^a-zA-Z
 
 /** Puts each part of a string that has its own direction in an element that confines it. The characters stay the same. */
 function isolate(parent, child) {
-  if (typeof child !== "string" || !DIRECTED.test(child) || parent.matches(".phrase, .control")) return child;
+  if (typeof child !== "string" || !DIRECTED.test(child) || parent.matches(".phrase, .control, textarea, option")) return child;
   const tag = parent.namespaceURI === SVG ? "tspan" : "bdi";
   const confine = (part) => h(`${tag}.${BIDI_CONTROL.test(part) ? "control" : "phrase"}`, part);
   return h(`${tag}.isolated`, child.split(DIRECTED).map((part, i) => i % 2 ? confine(part) : part));

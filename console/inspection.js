@@ -1,6 +1,7 @@
-// The panel on a room's page that shows a typed room's state, online users, alarm, tasks and recent errors.
+// The panel on a room's page that shows a typed room's state, online users, alarm, tasks and recent errors, and its editor.
 
 import { h } from "./dom.js";
+import { Editor } from "./editor.js";
 import { hasTypedKind } from "./inspector.js";
 import { hasSelection, JSONTree, preview, printable } from "./json.js";
 import { redraw } from "./state.js";
@@ -15,7 +16,7 @@ const MAX_NAME = 100, MAX_MESSAGE = 2000;
 /** A read that takes longer than this many milliseconds is reported as waiting. */
 const SLOW_READ = 2000;
 
-/** @type {WeakMap<Inspector, { tree: JSONTree, snapshot?: Snapshot }>} */
+/** @type {WeakMap<Inspector, { tree: JSONTree, editor: Editor, snapshot?: Snapshot }>} */
 const displays = new WeakMap();
 
 /** Reports whether a read would find the room in memory. @param {Room} room */
@@ -33,7 +34,7 @@ export function pollInspection(inspector, room) {
 
 /** @param {Inspector} inspector @param {Room} room */
 export function inspectionPanel(inspector, room) {
-  const display = displays.get(inspector) ?? { tree: new JSONTree() };
+  const display = displays.get(inspector) ?? { tree: new JSONTree(), editor: new Editor(inspector) };
   displays.set(inspector, display);
   const isHeld = Boolean(display.snapshot) && hasSelection(`${PANEL}-content`);
   if (!isHeld) display.snapshot = inspector.snapshot;
@@ -49,8 +50,10 @@ export function inspectionPanel(inspector, room) {
   return h("section", { id: PANEL },
     h("div.row",
       h("h2.grow", "Live state", note && h("span.note", " · ", note)),
-      !isPolled && h("button.compact", { onclick, disabled: Boolean(running) }, isLoaded(room) ? "Inspect" : "Load and inspect")),
+      !isPolled && h("button.compact", { onclick, disabled: Boolean(running) }, isLoaded(room) ? "Inspect" : "Load and inspect"),
+      display.editor.button(display.snapshot)),
     problem ? problemNotice(problem) : !snapshot && !isPolled && h("p.muted", hint),
+    display.editor.view(),
     h("div.inspected", { id: `${PANEL}-content` }, display.snapshot && content(display.snapshot, display.tree)));
 }
 

@@ -8,7 +8,7 @@ import { redraw, request, withQuery } from "./state.js";
  * @typedef {{ at: number, function: string, user?: string, message: string }} RoomError
  * @typedef {{
  *   kind: string, version: number, phase: string, state: unknown, online: string[], alarmAt: number | null, tasks: Task[],
- *   errors: RoomError[], calls: string[],
+ *   errors: RoomError[], calls: string[], revision: string,
  * }} Snapshot
  * @typedef {{ code?: string, message: string }} Problem an error of the admin API
  */
@@ -73,6 +73,11 @@ export class Inspector {
     this.room = room;
   }
 
+  /** The room is in the query, because a browser would resolve a name such as ".." in the path. */
+  get path() {
+    return withQuery("rooms/-/inspect", { room: this.room, app: this.app });
+  }
+
   /** Whether polling has stopped. A room of unknown type gets no retry, because the request may have made its plain handler throw. */
   get hasStopped() {
     return Boolean(this.problem) && (!this.isTyped || LASTING.includes(this.problem?.code ?? ""));
@@ -98,9 +103,7 @@ export class Inspector {
     const since = performance.now(), controller = new AbortController();
     this.running = { since, controller };
     try {
-      // The room is in the query, because a browser would resolve a name such as ".." in the path.
-      const path = withQuery("rooms/-/inspect", { room: this.room, app: this.app });
-      this.snapshot = await request("GET", path, undefined, { parse: JSON.parse, signal: controller.signal });
+      this.snapshot = await request("GET", this.path, undefined, { parse: JSON.parse, signal: controller.signal });
       this.readAt = Date.now();
       this.problem = undefined;
       this.isTyped = true;

@@ -11,8 +11,16 @@ export const logIn = (credential) => runAction(async () => {
   await restartStream();
 });
 
+// A hidden tab has no stream that the node could end, but its playground may have players.
+const logouts = new BroadcastChannel("logout");
+logouts.onmessage = () => location.reload();
+
 export const logOut = () => runAction(async () => {
-  await request("DELETE", "console/login");
+  const failure = await request("DELETE", "console/login").catch((error) => error);
+  if (failure && failure.code !== "unavailable") throw failure;
+
+  logouts.postMessage("");
+  if (failure) alert(failure.message); // the node has deleted the cookie, but the cluster has not recorded the logout
   location.reload(); // also disconnects the playground's players
 });
 

@@ -9,7 +9,10 @@ import { rangeOf } from "./range.js";
 import { chartSection, loadCharts } from "./records.js";
 import { request, runAction, state } from "./state.js";
 import { backendProblem, hasLostBackend, roomProblem } from "./status.js";
-import { appName, backendLink, compareNames, count, formatNumber, formatRoundTrip, omissions, roomHref, sortRooms, timestamp } from "./widgets.js";
+import {
+  appName, backendLink, compareNames, count, formatNumber, formatRoundTrip, isOutsideNodesRegion, nodeLabel, omissions, roomHref, sortRooms,
+  timestamp,
+} from "./widgets.js";
 
 export { SLOW_RELOAD as reloadInterval } from "./records.js";
 export const dataIsOptional = true;
@@ -116,7 +119,8 @@ function backendCard(backend) {
   const facts = [
     viewer.apps.length > 1 && !state.app && `app ${appName(backend.appId)}`,
     `${count(backend.sessions, "connection")} in ${count(backend.rooms, "room")}`,
-    live.nodes.length > 1 && backend.nodeId && `at ${backend.nodeId} (${backend.region})`,
+    live.nodes.length > 1 && backend.nodeId && `at ${nodeLabel(backend)}`,
+    live.nodes.length > 1 && isOutsideNodesRegion(backend) && `runs in ${backend.region}`,
     backend.rttMillis && `round trip ${formatRoundTrip(backend.rttMillis)}`,
     backend.version && `version ${backend.version}`,
     backend.draining && (backend.standby ? "standby" : "draining"),

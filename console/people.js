@@ -1,38 +1,53 @@
-// What happened to one user.
+// Recent and banned users, and what happened to one user.
 
+import { banList, banSection, banStatus, findBan, loadBans } from "./bans.js";
 import { fitAxis, lineChart, timeline } from "./chart.js";
 import { h } from "./dom.js";
 import { hashWith, rangeChoices, rangeOf, withLeadIn } from "./range.js";
-import { loadEvents, missingEvents, stepList } from "./records.js";
+import { errorSection, loadEvents, missingEvents, orError, stepList } from "./records.js";
+import { state } from "./state.js";
 import { connectionsOf, stepsOf } from "./story.js";
 import { appName, field, form, formatRoundTrip, formatValue, roomLink, table, timestamp, userLabel } from "./widgets.js";
 
+export const reloadInterval = 2000;
+
 const RECENT_EVENTS = 200;
+const RECENT_KINDS = "joined,refused,held,moved,continued,unserved,resumed,disconnected,left";
 const MAX_USERS = 50;
 
 const rangeFor = (parameters) => rangeOf(parameters, "24h");
 
-export function load(parameters) {
+/** Loads the events of the user with this name or ID. If a search finds none, it loads those of the users that begin with its text. */
+async function loadUserEvents({ app, user }, range) {
+  const list = await loadEvents({ app, user }, withLeadIn(range));
+  const isLink = Boolean(app); // a link has an exact ID, and a search has no app
+  if (list.events.length > 0 || isLink) return list;
+  return { ...await loadEvents({ user, userPrefix: "true", kind: RECENT_KINDS }, range), isPrefix: true };
+}
+
+export async function load(parameters) {
   const { app, user } = parameters;
   const range = rangeFor(parameters);
-  return user
-    ? loadEvents({ app, user }, withLeadIn(range))
-    : loadEvents({ app, kind: "joined,refused,moved,disconnected,left", limit: RECENT_EVENTS }, range);
+  // Bans also work on a node that records no events.
+  const list = await orError(user ? loadUserEvents(parameters, range) : loadEvents({ app, kind: RECENT_KINDS, limit: RECENT_EVENTS }, range));
+  const users = latestByUser(list.events ?? []).slice(0, MAX_USERS);
+  return { list, users, bans: await loadBans(app || state.app, users) };
 }
 
 const latestByUser = (events) => [...Map.groupBy(events.toReversed(), ({ appId, user }) => `${appId} ${user}`).values()]
   .map(([latest]) => latest).filter(({ user }) => user);
 
-function userTable(title, users) {
+function userTable(title, users, bans) {
   const severalApps = users.some(({ appId }) => appId !== users[0].appId);
   return h("section",
     h("h2", title),
-    table(users.slice(0, MAX_USERS), {
+    table(users, {
       User: userLabel,
       App: severalApps && (({ appId }) => appName(appId)),
       Room: roomLink,
       Time: ({ time }) => timestamp(time),
       "Last event": ({ text }) => text,
+      Ban: users.some((user) => findBan(bans, user)) && ((user) => banStatus(findBan(bans, user))),
     }, "No user has joined or left in this range."));
 }
 
@@ -92,22 +107,40 @@ function story(range, list) {
   ];
 }
 
-export function view(parameters, list) {
+/** Returns the one user that the page's parameters select, if any. A banned user may have no events. */
+function findUser({ app, user }, { list, users, bans }) {
+  if (!user) return undefined;
+  const candidates = list.isPrefix ? [] : users;
+  const exact = candidates.filter((other) => other.user === user); // another user may have this ID as a name
+  const banned = bans.filter((ban) => ban.user === user);
+  const linked = app ? [{ appId: app, user }] : [];
+  const matches = [exact, candidates, banned, linked].find(({ length }) => length > 0);
+  return matches?.length === 1 ? matches[0] : undefined;
+}
+
+function userPage(found, range, { list, bans }) {
+  const events = list.events?.filter(({ appId, user }) => appId === found.appId && user === found.user);
+  return [banSection(found, findBan(bans, found)), errorSection(list) || story(range, { ...list, events })];
+}
+
+function searchResults(text, { list, users, bans }) {
+  const banned = bans.filter(({ user }) => user.startsWith(text));
+  if (users.length > 0) return userTable(list.isPrefix ? `Users that begin with ${text}` : `Several users match ${text}`, users, bans);
+  if (banned.length > 0) return banList(banned);
+  return errorSection(list) || h("section.muted", `No event of ${text} is recorded in this range. Check the name or ID, or select a longer range.`);
+}
+
+export function view(parameters, data) {
+  const { list, users, bans } = data;
   const range = rangeFor(parameters);
-  const users = latestByUser(list.events);
-  const exact = users.filter(({ user }) => user === parameters.user); // another user may have this ID as a name
-  const [found] = parameters.user ? [exact, users].find((matches) => matches.length === 1) ?? [] : [];
+  const found = findUser(parameters, data);
   const search = ({ user }) => location.assign(hashWith({ user: user.trim(), app: "" }));
-  const isOwn = ({ appId, user }) => appId === found.appId && user === found.user;
   return [
     h("section.toolbar",
       h("div.row", h("h1.grow", found ? [found.name || found.user, found.name && h("small", found.user)] : "People"), rangeChoices(range)),
       form(search, field("user", "User name or ID", { value: parameters.user }), h("button", "Find")),
-      missingEvents({ ...list, more: list.more && Boolean(parameters.user) })),
-    !parameters.user && userTable("Recent users", users),
-    found && story(range, { ...list, events: list.events.filter(isOwn) }),
-    parameters.user && !found && (users.length
-      ? userTable(`Several users match ${parameters.user}`, users)
-      : h("section.muted", `No event of ${parameters.user} is recorded in this range. Check the name or ID, or select a longer range.`)),
+      list.events && missingEvents({ ...list, more: list.more && Boolean(parameters.user) })),
+    !parameters.user && [errorSection(list) || userTable("Recent users", users, bans), banList(bans)],
+    parameters.user && (found ? userPage(found, range, data) : searchResults(parameters.user, data)),
   ];
 }

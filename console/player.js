@@ -1,4 +1,4 @@
-// One player of the playground: an ordinary client on the node's client port, and a log of its traffic.
+// One player of the playground: an ordinary client on the nodes' client ports, and a log of its traffic.
 
 import { redraw, state } from "./state.js";
 import { issueToken } from "./token.js";
@@ -12,6 +12,7 @@ const MAX_ENTRIES = 200;
 const MAX_TEXT = 8000; // characters shown of a text message
 const MAX_BINARY = 64; // bytes shown of a binary message
 const RESUMED_TEXT = "The room continues after an interruption. Your game gets a gap event here, to reload its state.";
+const UNKNOWN_KIND = "unknown kind of room"; // wire.ReasonUnknownKind
 const WAIT_TEXTS = {
   "no-backend": "it has no backend",
   "silent-backend": "its backend does not respond",
@@ -33,12 +34,15 @@ export class Player {
   typed;
 
   #observer;
-  #socket;
+  #sockets = new Set(); // the client opens several if a node is slow to respond
   #user;
   #bufferedSince = 0;
   #previousText = "";
 
-  /** The observer's `resumed` is called after an interruption such as a deploy, and its `wantsCalls` when a typed room rejects a plain message. */
+  /**
+   * The observer's `resumed` is called after an interruption such as a deploy, its `wantsCalls` when a typed room rejects a plain message,
+   * and its `unknownKind` when the backend has no such kind of room.
+   */
   constructor(name, observer) {
     this.name = name;
     this.#observer = observer;
@@ -56,16 +60,18 @@ export class Player {
     this.leave();
     this.log = [];
     this.#previousText = "";
-    const player = this;
+    const sockets = this.#sockets = new Set();
     class DroppableSocket extends WebSocket {
       constructor(...parameters) {
         super(...parameters);
-        player.#socket = this;
+        sockets.add(this);
+        this.addEventListener("close", () => sockets.delete(this));
       }
     }
     try {
       const token = () => this.#issueToken(app, roomName);
-      this.room = connect({ nodes: state.viewer.clientUrl, app, room: roomName, token, WebSocket: DroppableSocket });
+      const nodes = [state.viewer.clientUrl, ...state.peerUrls ?? []];
+      this.room = connect({ nodes, stayAtNode: true, app, room: roomName, token, WebSocket: DroppableSocket });
       this.#logEvents(this.room, roomName);
     } catch (error) {
       this.#append("bad", `Cannot join: ${error.message}`);
@@ -110,7 +116,7 @@ export class Player {
 
   /** Closes the socket without leaving the room, so the client reconnects. */
   dropConnection() {
-    this.#socket.close(DROP_CODE);
+    for (const socket of this.#sockets) socket.close(DROP_CODE);
   }
 
   // A session can resume only as the same user.
@@ -133,6 +139,7 @@ export class Player {
     on("waiting", (reason) => this.#append("note", reason ? `The room is waiting: ${WAIT_TEXTS[reason] ?? reason}.` : "The room runs again."));
     on("status", (status, why) => {
       if (why?.code === DROP_CODE) return this.#append("bad", "Dropped the connection.");
+      if (why?.reason.startsWith(UNKNOWN_KIND)) this.#observer.unknownKind();
       if (wantsCalls(why) && !this.typed) this.#observer.wantsCalls();
       if (status !== "connected") return this.#append("bad", `${why.reason} (code ${why.code})`);
       this.#append("note", connectedText);

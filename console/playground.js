@@ -7,14 +7,21 @@ import { Player } from "./player.js";
 import { clearRequest, requestCard } from "./requester.js";
 import { SNIPPETS, TYPED_SNIPPETS } from "./snippets.js";
 import { redraw, state, withQuery } from "./state.js";
-import { appName, count, field, form, noBackendAdvice } from "./widgets.js";
+import { appName, count, field, form, noBackendAdvice, sortRooms } from "./widgets.js";
+
+const MAX_SUGGESTIONS = 12;
 
 const windowNumber = 10 + Math.floor(Math.random() * 90); // distinguishes the players of several windows
-const observer = { resumed: () => needsInspection ||= protocol === "calls", wantsCalls: () => setProtocol("calls") };
+const observer = {
+  resumed: () => needsInspection ||= protocol === "calls",
+  wantsCalls: () => setProtocol("calls"),
+  unknownKind: () => isRoomGuessed && selectRoom(app, ""),
+};
 const players = ["Ann", "Bob"].map((name) => new Player(`${name}-${windowNumber}`, observer));
 
 let app;
-let room = "lobby";
+let room = ""; // empty while the user has to choose one
+let isRoomGuessed = false;
 let language = "JavaScript";
 let protocol; // "messages" or "calls", or undefined until the room or the user has decided
 let callNames = [];
@@ -56,19 +63,45 @@ export function enter(parameters) {
   const findApp = (id) => apps.find(({ appId }) => appId === id);
   const defaultApp = apps.find(({ name }) => name === "dev") ?? apps[0];
   const nextApp = /^[0-9a-f]{64}$/.test(parameters.app) ? parameters.app : (findApp(state.app || app) ?? defaultApp)?.appId;
-  const nextRoom = parameters.room || room;
-  if (nextApp === app && nextRoom === room) return;
+  if (nextApp === app && (!parameters.room || parameters.room === room)) return;
+  isRoomGuessed = !parameters.room;
+  selectRoom(nextApp, parameters.room || guessRoom(nextApp));
+  if (dev && room) join(players[0]); // in production, following a link must not add a player to a room
+}
+
+function selectRoom(nextApp, nextRoom) {
   [app, room, protocol, callNames, needsInspection] = [nextApp, nextRoom, undefined, [], true];
-  for (const player of players) player.leave();
+  for (const player of players) {
+    player.leave();
+    player.log = [];
+  }
   clearRequest();
-  if (dev) join(players[0]); // in production, following a link must not add a player to a room
+}
+
+const namedRooms = (appId) => state.live.rooms.filter((other) => other.appId === appId && other.name);
+
+/** Nodes do not know a backend's kinds. A game whose rooms are all named KIND:ID probably has no "lobby". */
+function guessRoom(appId) {
+  const rooms = namedRooms(appId);
+  return rooms.length > 0 && rooms.every(({ name }) => name.includes(":")) ? "" : "lobby";
+}
+
+const changeRoom = (fields) => location.assign(withQuery("#play", { room: fields.room.trim(), app }));
+
+function roomChooser() {
+  const suggestions = sortRooms(namedRooms(app)).slice(0, MAX_SUGGESTIONS);
+  return h("section",
+    h("h1", "Choose a room"),
+    h("p.muted", "Enter a name as ", h("code", "KIND:ID"), ". The kinds are the keys of the object that your backend passes to ", h("code", "serve"), "."),
+    form(changeRoom, h("span.muted", `App ${appName(app)}, room`), field("room", "KIND:ID", { required: true }), h("button.primary", "Open")),
+    h("div.room-tiles", suggestions.map(({ name }) => h("a", { href: withQuery("#play", { room: name, app }) }, name))));
 }
 
 export function view() {
   if (!app) return h("section.muted", "No app exists yet. Run 'trunkline apps create', and reload this page.");
+  if (!room) return roomChooser();
   const { backends, samples } = state.live;
   const lacksBackend = backends.length === samples.at(-1).backends && !backends.some(({ appId }) => appId === app);
-  const changeRoom = (fields) => location.assign(withQuery("#play", { ...fields, app }));
   return [
     h("section",
       form(changeRoom,

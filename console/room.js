@@ -1,15 +1,17 @@
 // One room: its ticks, live state, errors and sessions, and its backends over time. The page also shows a room that no longer exists.
 
+import { confirmedButton } from "./actions.js";
 import { activityFigures, errorSection } from "./activity.js";
 import { assignmentsIn, assignmentTimeline } from "./assignments.js";
 import { backendGoneNotice, crashNotice, failingNotice, failureNotice, suspectNotice } from "./crash.js";
 import { h, isolatedText } from "./dom.js";
 import { inspectionPanel, pollInspection } from "./inspection.js";
 import { inspectorOf } from "./inspector.js";
+import { moveForm } from "./move.js";
 import { agentFullNotice, processSection } from "./process.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
 import { loadEvents, missingEvents, orError } from "./records.js";
-import { request, runAction, state, withQuery } from "./state.js";
+import { request, state, withQuery } from "./state.js";
 import { roomStatus } from "./status.js";
 import { appName, backendLink, count, formatRoundTrip, omissions, table, timestamp, userLabel } from "./widgets.js";
 
@@ -84,6 +86,7 @@ export function view(parameters, data) {
     h("section",
       h("div.row",
         h("h1.grow", `Room ${name}`),
+        moveForm(why.room, name),
         exists && !readOnly && confirmedButton("Close this room", `Close ${isolatedText(name)} and disconnect its players?`, closeRoom)),
       h("p.muted",
         exists ? roomStatus({ ...why.room, waiting: why.waiting }) : status === "resting" ? "This room is resting" : "This room does not exist now",
@@ -128,11 +131,4 @@ function visitors(events, sessions) {
 function disconnectButton({ appId, room, sessionId, name, user }) {
   const disconnect = () => request("DELETE", roomURL(room, `/sessions/${sessionId}`, { app: appId }));
   return confirmedButton("Disconnect", `Disconnect ${isolatedText(name || user)}?`, disconnect);
-}
-
-function confirmedButton(label, question, action) {
-  function onclick() {
-    if (confirm(question)) runAction(action);
-  }
-  return h("button.compact.bad", { key: question, onclick }, label);
 }

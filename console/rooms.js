@@ -1,11 +1,25 @@
 // The list of rooms.
 
 import { h } from "./dom.js";
-import { state } from "./state.js";
+import { state, withQuery } from "./state.js";
 import { roomStatus } from "./status.js";
-import { appName, backendLink, field, form, formatNumber, omissions, roomHref, sortRooms, table } from "./widgets.js";
+import { appName, backendLink, field, form, formatNumber, nodeLabel, omissions, roomHref, sortRooms, table } from "./widgets.js";
 
-export function view() {
+const beginningWith = (prefix) => state.live.rooms.filter(({ room, name = "" }) =>
+  name.toLowerCase().startsWith(prefix.toLowerCase()) || room.startsWith(prefix));
+
+const hrefOfName = (room) => roomHref({ room, appId: state.app });
+
+/** Lists the rooms that begin with the text. It opens a room with exactly that name instead, or one that the list lacks. */
+function find(fields) {
+  const search = fields.room.trim();
+  const matches = beginningWith(search);
+  const isExact = matches.some(({ room, name }) => room === search || name === search);
+  const opensRoom = search && (isExact || matches.length === 0);
+  location.assign(opensRoom ? hrefOfName(search) : withQuery("#rooms", { search }));
+}
+
+export function view({ search = "" }) {
   const { rooms, nodes, samples } = state.live;
   const columns = {
     Room: (room) => h("a", { href: roomHref(room) }, room.name || room.room),
@@ -13,12 +27,13 @@ export function view() {
     Status: roomStatus,
     Connections: (room) => formatNumber(room.sessions),
     Backend: (room) => backendLink(room.appId, room.backendName) || "none",
-    Node: nodes.length > 1 && ((room) => room.nodeId && `${room.nodeId} (${room.region})`),
+    Node: nodes.length > 1 && nodeLabel,
   };
-  const openRoom = ({ room }) => location.assign(roomHref({ room, appId: state.app }));
+  const advice = !state.viewer.readOnly && [" Join one in the ", h("a", { href: "#play" }, "playground"), "."];
   return h("section.rooms",
     h("h1", "Rooms"),
-    form(openRoom, field("room", "Room name or ID", { required: true }), h("button", "Open")),
-    table(sortRooms(rooms), columns, ["No room exists yet. Join one in the ", h("a", { href: "#play" }, "playground"), "."]),
+    form(find, field("room", "Room name or ID, or its beginning", { value: search }), h("button", "Find")),
+    table(sortRooms(beginningWith(search)), columns, search ? "No loaded room matches." : ["No room is loaded.", advice]),
+    search && h("p.muted", "The list has only loaded rooms. Open the room named ", h("a", { href: hrefOfName(search) }, search), "."),
     omissions(rooms.length, { total: samples.at(-1).rooms }, "trunkline rooms"));
 }

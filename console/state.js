@@ -1,15 +1,33 @@
 // The state that all pages share, and the calls to the admin API. The JSON types are in the Go package admin.
 
 export const state = {
-  viewer: undefined, // admin.Viewer
+  viewer: /** @type {any} */ (undefined), // admin.Viewer
+  peerUrls: undefined, // those of the first viewer, as the page's content security policy allows no nodes that join later
   needsLogin: false,
-  app: "", // the ID of the app selected in the header, or "" for all apps
-  live: undefined, // admin.Live, with the accumulated samples and events
+  app: savedApp(), // the ID of the app selected in the header, or "" for all apps
+  live: /** @type {any} */ (undefined), // admin.Live, with the accumulated samples and events
   connected: false, // whether the live stream is open
   alert: "", // the error of the last action
+  notice: "", // the result of the last action
 };
 
-/** Emits "change" when the page must be redrawn. */
+function savedApp() {
+  try {
+    return sessionStorage.getItem("app") ?? "";
+  } catch { // storage is blocked
+    return "";
+  }
+}
+
+/** Selects an app in this tab. The choice survives a reload. @param {string} app */
+export function selectApp(app) {
+  try {
+    sessionStorage.setItem("app", app);
+  } catch { /* storage is blocked */ }
+  update({ app, live: undefined });
+}
+
+/** Emits "change" when the page must be redrawn, and "action" when an action may have changed the page's data. */
 export const changes = new EventTarget();
 
 export const redraw = () => changes.dispatchEvent(new Event("change"));
@@ -33,18 +51,22 @@ const parseJSON = (text) => JSON.parse(text.replace(/"epoch": ?(\d+)/g, '"epoch"
 /**
  * Calls the admin API. The URL is relative, so the console also works under a reverse proxy's path prefix.
  * @param {string} method @param {string} path @param {unknown} [body]
- * @param {{ parse?: (text: string) => any, signal?: AbortSignal }} [options] users' data needs another `parse`, as the default alters epochs
+ * @param {{ parse?: (text: string) => any, signal?: AbortSignal, timeout?: number }} [options] users' data needs another `parse`, as the
+ *   default alters epochs
  */
-export async function request(method, path, body, { parse = parseJSON, signal } = {}) {
-  const timeout = AbortSignal.timeout(REQUEST_TIMEOUT);
+export async function request(method, path, body, { parse = parseJSON, signal, timeout = REQUEST_TIMEOUT } = {}) {
+  const deadline = AbortSignal.timeout(timeout);
   const response = await fetch(`v1/${path}`, {
     method,
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify(body),
-    signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
+    signal: signal ? AbortSignal.any([signal, deadline]) : deadline,
   }).catch(() => {
     throw new Error(`no response from ${location.host}; check that the node is running`);
   });
+  const hasLoginEnded = response.status === 401 && state.viewer && path !== "console/login";
+  if (hasLoginEnded) location.reload(); // closes the stream and the playground's connections, and discards what the login has read
+
   const result = await response.text().then(parse).catch(() => undefined);
   if (response.ok) return result;
   const message = result?.error?.message ?? `status ${response.status} from ${location.host}; check the node and its proxy`;
@@ -53,10 +75,11 @@ export async function request(method, path, body, { parse = parseJSON, signal } 
 
 /** Runs a user's action, and shows a failure at the top of the page. */
 export async function runAction(action) {
-  update({ alert: "" });
+  update({ alert: "", notice: "" });
   try {
     await action();
   } catch (error) {
-    update({ alert: error.message });
+    update({ alert: error.message, notice: "" });
   }
+  changes.dispatchEvent(new Event("action"));
 }

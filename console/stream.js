@@ -21,12 +21,12 @@ export async function restartStream() {
     const viewer = await request("GET", "viewer");
     if (attempt !== latestAttempt) return;
     const app = viewer.apps.some(({ appId }) => appId === state.app) ? state.app : "";
-    update({ viewer, app, needsLogin: false });
+    update({ viewer, app, needsLogin: false, peerUrls: state.peerUrls ?? viewer.peerUrls });
     openStream();
   } catch (error) {
     if (attempt !== latestAttempt) return;
-    if (error.status === 401) update({ needsLogin: true, viewer: undefined, live: undefined });
-    else retryLater();
+    if (error.status !== 401) retryLater();
+    else if (!state.viewer) update({ needsLogin: true }); // otherwise, the page is reloading
   }
 }
 

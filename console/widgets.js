@@ -9,6 +9,9 @@ export const formatRoundTrip = (millis) => millis ? `${Math.max(millis, 0.1).toF
 export const count = (number, noun) => `${formatNumber(number)} ${noun}${number === 1 ? "" : "s"}`;
 export const appName = (id) => state.viewer.apps.find(({ appId }) => appId === id)?.name || id.slice(0, 12);
 export const hasFailed = (node) => node.status === "silent" || node.status === "gone";
+export const findNode = (nodeId) => state.live.nodes.find((node) => node.nodeId === nodeId);
+export const nodeLabel = ({ nodeId }) => findNode(nodeId) ? `${nodeId} (${findNode(nodeId).region})` : nodeId;
+export const isOutsideNodesRegion = ({ nodeId, region }) => Boolean(region) && region !== findNode(nodeId)?.region;
 export const roomHref = ({ appId, room }, parameters) => withQuery("#room", { room, app: appId, ...parameters });
 export const roomLink = (row, parameters) => row.room && h("a", { href: roomHref(row, parameters) }, row.roomName || row.room);
 export const backendLink = (app, backend) => backend && h("a", { href: withQuery("#backend", { backend, app }) }, backend);

@@ -207,10 +207,15 @@ func testEightTabs(t *testing.T, browser *harness.Browser, node *harness.Node) {
 	tabs[0].WaitText("td a", "opened meanwhile")
 }
 
-func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
-	node := harness.NewLocalDev(t, append(testnet.FixedPortFlags(t), "--nodes=2", "--rtt=us,eu", "--bots=8")...)
+// startDevCluster starts `trunkline dev` with flags that give it several nodes, and returns the first.
+func startDevCluster(t *testing.T, flags ...string) *harness.Node {
+	node := harness.NewLocalDev(t, append(testnet.FixedPortFlags(t), flags...)...)
 	node.Args = slices.DeleteFunc(node.Args, func(arg string) bool { return arg == "--bind-addr" || arg == node.IP })
-	node.Start()
+	return node.Start()
+}
+
+func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
+	node := startDevCluster(t, "--nodes=2", "--rtt=us,eu", "--bots=8")
 	tab := browser.OpenWindow(t, consoleURL(node, ""))
 	tab.WaitText("header", "2 nodes")
 	tab.WaitText(".map text", "dev-2")
@@ -252,7 +257,9 @@ func testLoginAndRestart(t *testing.T, browser *harness.Browser) {
 	harness.App{ID: chess.ID, Secret: chess.Secret}.StartBackend(t, sdk.Handlers{}, node.Tunnel)
 	tab.WaitText(".backend", "app chess") // the app is newer than the page
 	tab.WaitUntil(`$("select").value = "` + arcade.ID + `", $("select").dispatchEvent(new Event("change"))`)
-	tab.WaitUntil(`$$(".backend").length === 1`)
+	tab.WaitUntil(`$$(".backend").length === 1 && (globalThis.isOld = true)`)
+	tab.Call("Page.reload", harness.Params{}, nil)
+	tab.WaitUntil(`!globalThis.isOld && $$(".backend").length === 1 && $("select").value === "` + arcade.ID + `"`)
 	tab.AllowFailedRequests = true
 	tab.Click("button", "Log out")
 	tab.WaitText("h1", "Log in")

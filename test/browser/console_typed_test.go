@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -100,6 +101,9 @@ func TestConsoleWithTypedRooms(t *testing.T) {
 	browser := harness.StartBrowser(t)
 	for name, test := range map[string]func(*testing.T, *harness.Browser){
 		"calls and hostile text": testTypedCallsAndHostileText,
+		"edit":                   testEditState,
+		"missing room":           testMissingRoomIsNotListed,
+		"no default room":        testPlaygroundAsksForAKind,
 		"large state":            testLargeState,
 		"polling":                testInspectorPolling,
 		"backend kill":           testInspectionThroughAKill,
@@ -162,6 +166,101 @@ func testTypedCallsAndHostileText(t *testing.T, browser *harness.Browser) {
 	play.WaitText("#view-1", "No view has arrived.")
 	makeCall(play, "create", "4")
 	play.WaitText("#view-1 .leaf", "seats: 4")
+}
+
+// replaceInEditor replaces the first match in the editor's text, as if the user had typed it.
+func replaceInEditor(tab *harness.Tab, old, replacement string) {
+	tab.WaitUntil(fmt.Sprintf(`$("textarea").focus(), globalThis.at = $("textarea").value.indexOf(%q),
+		$("textarea").setSelectionRange(at, at + %d), at >= 0`, old, len(old)))
+	tab.Call("Input.insertText", harness.Params{"text": replacement}, nil)
+}
+
+func testEditState(t *testing.T, browser *harness.Browser) {
+	w := newTypedFixture(t, browser)
+	w.startBackend("first", "inspect")
+	play, room := w.openStory()
+	text, _ := json.Marshal(hostile + " שלום\r\n")
+	makeCall(play, "say", string(text))
+	room.WaitText(".json button", hostileShown)
+	state := func() string {
+		inspection, err := w.node.AdminAPI().InspectRoom(t.Context(), harness.DevApp.ID, "story:1")
+		harness.Check(t, err)
+		return string(inspection.State)
+	}
+	before := state()
+
+	room.Click("#inspection button", "Edit")
+	replaceInEditor(room, `"count": 0`, `"count": oops`)
+	room.Click(".editor button", "Save")
+	room.WaitText(".editor .bad", "not valid JSON")
+	replaceInEditor(room, "oops", "1e999")
+	room.Click(".editor button", "Save")
+	room.WaitText(".editor .bad", "too large")
+	replaceInEditor(room, "1e999", "40")
+	checkAsksFirst(t, room, ".editor button", "Save", "Replace the state of story:1?")
+	room.Click(".editor button", "Save")
+	room.WaitText(".notice", "Saved the state of story:1.")
+	play.WaitText("#view-1 .leaf", "count: 40")
+	if got, want := state(), strings.Replace(before, `"count":0`, `"count":40`, 1); got != want {
+		t.Errorf("the state is %s, want %s", got, want)
+	}
+
+	// A player changes the room during the next edit, and the page has read that change before the operator saves.
+	room.WaitText(".json .leaf", "count: 40")
+	room.Click("#inspection button", "Edit")
+	replaceInEditor(room, `"count": 40`, `"count": 500`)
+	makeCall(play, "add", "1")
+	room.WaitText(".json .leaf", "count: 41")
+	room.AllowFailedRequests = true
+	room.Click(".editor button", "Save")
+	room.WaitText(".editor .bad", "Nothing was saved")
+	room.WaitUntil(`$("textarea").value.includes('"count": 500')`)
+	if got := state(); !strings.Contains(got, `"count":41`) {
+		t.Errorf("the outdated edit changed the state to %s", got)
+	}
+	checkFitsPhone(room)
+
+	room.Click(".editor button", "Start over")
+	replaceInEditor(room, `"count": 41`, `"count": 501`)
+	room.Click(".editor button", "Save")
+	play.WaitText("#view-1 .leaf", "count: 501")
+}
+
+func testMissingRoomIsNotListed(t *testing.T, browser *harness.Browser) {
+	w := newTypedFixture(t, browser)
+	w.startBackend("first", "inspect")
+	for _, name := range []string{"story:typo", "match:typo"} {
+		room := w.openPage("room", name)
+		room.AllowFailedRequests = true
+		room.Click("#inspection button", "Load and inspect")
+		room.WaitText("#inspection p", "the room does not exist")
+	}
+	// The backend would also unload them after its releaseAfter of 30 s.
+	harness.Retry(t, 10*time.Second, func() error {
+		if rooms := w.node.Rooms(harness.DevApp); len(rooms) > 0 {
+			return fmt.Errorf("the node lists %v", rooms)
+		}
+		return nil
+	})
+}
+
+func testPlaygroundAsksForAKind(t *testing.T, browser *harness.Browser) {
+	w := newTypedFixture(t, browser)
+	w.startBackend("first", "inspect")
+	first := w.open(consoleURL(w.node, "play"))
+	first.WaitText("h1", "Choose a room")
+	first.Submit("[name=room]", "story:1")
+	first.WaitText("#view-1 .leaf", "count: 0")
+
+	second := w.open(consoleURL(w.node, "rooms"))
+	second.WaitText("td a", "story:1")
+	second.Click("nav a", "Playground")
+	second.Click(".room-tiles a", "story:1")
+	second.WaitText("#view-1 .leaf", "count: 0")
+
+	// A room that the user has chosen keeps its error.
+	second.Submit("[name=room]", "stroy:1")
+	second.WaitText("#player-1 .bad", "unknown kind of room")
 }
 
 func testLargeState(t *testing.T, browser *harness.Browser) {
