@@ -45,7 +45,7 @@ func parseBackupState(facts map[string]string) backupState {
 	return s
 }
 
-// backups schedules the daily backups. Two hosts each make their own, so that no host needs access to another.
+// backups schedules the daily backups. Several hosts each make their own, so that no host needs access to another.
 type backups struct {
 	*fleet
 	days   int     // 0 if they are off
@@ -70,11 +70,20 @@ func (f *fleet) recordedBackupDays() (days int) {
 	return days
 }
 
-// makers returns the hosts that make backups: the first, and one more, in another region if possible.
+// makers returns the hosts that make backups: the first, and one more, in another region if possible. If both have a copy of the database,
+// a third makes them too, so that a backup survives the loss of all copies.
 func (b backups) makers() *fleet {
 	first := b.hosts[0]
 	second := cmp.Or(b.first(func(h *host) bool { return h.region != first.region }), b.first(func(h *host) bool { return h != first }))
-	return b.where(func(h *host) bool { return b.days > 0 && (h == first || h == second) })
+	chosen := []*host{first, second}
+
+	holders := b.holders()
+	if slices.Contains(holders.hosts, first) && slices.Contains(holders.hosts, second) {
+		others := b.where(func(h *host) bool { return !slices.Contains(holders.hosts, h) })
+		isElsewhere := func(h *host) bool { return !slices.Contains(holders.regions(), h.region) }
+		chosen = append(chosen, cmp.Or(others.first(isElsewhere), others.first(func(*host) bool { return true })))
+	}
+	return b.where(func(h *host) bool { return b.days > 0 && slices.Contains(chosen, h) })
 }
 
 func (b backups) schedule() error {

@@ -42,7 +42,7 @@ func TestBackupsAreOnUnlessTheFileTurnsThemOff(t *testing.T) {
 
 func TestSecondBackupIsMadeInAnotherRegion(t *testing.T) {
 	for regions, want := range map[string]string{"fra": "[0]", "fra fra fra": "[0 1]", "fra fra iad syd": "[0 2]"} {
-		f := &fleet{}
+		f := &fleet{file: &file{}}
 		for i, region := range strings.Fields(regions) {
 			f.hosts = append(f.hosts, &host{hostLine: hostLine{name: fmt.Sprint(i), region: region}})
 		}
@@ -51,6 +51,19 @@ func TestSecondBackupIsMadeInAnotherRegion(t *testing.T) {
 		}
 		if off := (backups{fleet: f, days: 0}).makers().hosts; len(off) > 0 {
 			t.Errorf("%s: the hosts %s make backups that are turned off", regions, off)
+		}
+	}
+}
+
+func TestBackupSurvivesTheLossOfAllDatabaseHosts(t *testing.T) {
+	for setting, want := range map[string]string{
+		"database: [fra, two]":      "[192.0.2.1 192.0.2.2 192.0.2.4]",
+		"database: [fra, two, syd]": "[192.0.2.1 192.0.2.2 192.0.2.3]",
+		"database: [fra, syd]":      "[192.0.2.1 192.0.2.2]",
+		"database: [two, syd]":      "[192.0.2.1 192.0.2.2]",
+	} {
+		if got := fmt.Sprint(backups{fleet: fleetWith(t, setting), days: 7}.makers().addresses()); got != want {
+			t.Errorf("%s: the hosts %s make backups, want %s", setting, got, want)
 		}
 	}
 }

@@ -69,7 +69,7 @@ download_backup() {
   bucket copyto "bucket:$1" "$work/backup.tar.gz"
 }
 
-# prune_bucket DAYS also keeps the last DAYS days that have a backup. It counts days rather than files, because two hosts upload.
+# prune_bucket DAYS also keeps the last DAYS days that have a backup. It counts days rather than files, because several hosts upload.
 prune_bucket() {
   local names day cutoff
   names=$(list_bucket | sed -En "/^$backup_name\$/p")
@@ -78,7 +78,7 @@ prune_bucket() {
     [[ ! $day > $cutoff ]] || continue
     for old in $names; do
       [[ $old == "$day"* ]] || continue
-      # The other host may have been faster.
+      # Another host may have been faster.
       bucket deletefile "bucket:$old" || ! list_bucket | grep -Fx "$old" >/dev/null || fail "cannot delete $old from the bucket"
       echo "Deleted $old from the bucket"
     done
