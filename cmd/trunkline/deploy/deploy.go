@@ -39,6 +39,7 @@
 //	processes.go   how many processes a release has on a host, and their memory
 //	fallback.go    the nodes that a backend uses while its own is down
 //	backups.go     the daily backup
+//	backup_now.go  taking one on request, which backup_download.go copies to this computer
 //	bucket.go      its copy in an S3 bucket
 //	uptime.go      the URL for an uptime service
 //	restore.go     restoring one, which restore_source.go finds

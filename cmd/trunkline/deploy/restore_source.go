@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"cmp"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
@@ -170,17 +169,10 @@ func (h *host) hasOwnDatabase() bool {
 
 // relayBackup copies a backup into another host's session through this computer, because hosts have no access to each other.
 func relayBackup(name string, from, to *host, partSize int) error {
-	for i := 0; ; i++ {
-		encoded, err := from.run("read_backup", name, strconv.Itoa(partSize), strconv.Itoa(i))
-		if err != nil {
-			return from.wrap(err)
-		}
-		part, _ := base64.StdEncoding.DecodeString(encoded) // tar rejects a corrupt archive
+	return backupSource{name: name, host: from}.read(partSize, func(part []byte) error {
 		if err := to.upload("part", part); err != nil {
 			return to.wrap(err)
 		}
-		if err := to.call("append_backup"); err != nil || len(part) < partSize {
-			return err
-		}
-	}
+		return to.call("append_backup")
+	})
 }

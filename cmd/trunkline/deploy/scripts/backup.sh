@@ -103,6 +103,24 @@ retry_backup() {
   fi
 }
 
+# take_backup runs the service, which finishes even if the connection drops. It has the facts "name" if a backup was saved, and "failure".
+take_backup() {
+  local before began
+  # Starting the service while it runs would only wait for a backup that lacks the latest changes. The pause keeps the names distinct.
+  while sleep 1; do
+    [ "$(systemctl is-active game-backup)" = activating ] || break
+  done
+  before=$(list_backups 2>/dev/null) || true
+  began=$(date +%s)
+  systemctl start game-backup 2>/dev/null || fact failure journalctl --no-pager --output cat --lines 10 --unit game-backup --since "@$began"
+  fact name new_backup "$before"
+}
+
+# new_backup NAMES prints the newest backup that is not among the names.
+new_backup() { list_backups | grep -Ex "$backup_name" | grep -Fxv -e "$1" | tail -n 1; }
+
+backup_digest() { sha256sum <"$backups/$1"; }
+
 # save_deployment DIRECTORY KEYFILE saves everything except the rooms.
 save_deployment() {
   release=$(dirname "$(readlink -f /opt/game/page)")
