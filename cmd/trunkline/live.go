@@ -12,6 +12,7 @@ type liveCommand struct {
 	Logs     liveLogsCommand     `cmd:"" help:"Show or follow the logs of a deployed game, merged from all hosts."`
 	Console  liveConsoleCommand  `cmd:"" help:"Open a deployed game's console in a browser."`
 	Releases liveReleasesCommand `cmd:"" help:"List the releases that the hosts keep, and mark the live one."`
+	Backup   liveBackupCommand   `cmd:"" help:"Take a backup of a deployed game, and optionally download it."`
 	Admin    liveAdminCommand    `cmd:"" help:"Run an admin command, such as 'rooms why ROOM', on a deployed game."`
 }
 
