@@ -219,14 +219,18 @@ func newTradingGame(w *internet) *deployedGame {
 // follow runs the manual's code block that has a text on the developer's computer, with the given pairs of replacements.
 func (g *deployedGame) follow(text string, replacements ...string) {
 	g.t.Helper()
-	replacements = append(replacements, "203.0.113.1", g.world.address("fra"), "~/", g.dir+"/home/")
-	cmd := g.world.developer.Command("sh", "-ec", strings.NewReplacer(replacements...).Replace(blockOf(g.t, backupPage, text)))
+	commands := strings.NewReplacer(replacements...).Replace(blockOf(g.t, backupPage, text))
+	commands = strings.NewReplacer("~/game-backups", g.downloads(), "--download", "--to "+g.downloads()).Replace(commands)
+	cmd := g.world.developer.Command("sh", "-ec", commands)
 	cmd.Dir, cmd.Env = g.dir, g.env
 	out, err := cmd.CombinedOutput()
 	g.said.Write(out)
 	g.t.Logf("%s:\n%s", cmd.Args[len(cmd.Args)-1], out)
 	harness.Check(g.t, err)
 }
+
+// downloads stands in for ~/game-backups. It is next to the project, in the test's temporary directory.
+func (g *deployedGame) downloads() string { return g.dir + "-backups" }
 
 type trader struct {
 	*exec.Cmd
@@ -255,13 +259,12 @@ func (g *deployedGame) backUpUnderLoad() string {
 		now := w.storedRooms("game")
 		return now.clocks >= 100 && now.deletedWithPosts == 1
 	})
-	g.follow("systemctl start game-backup")
+	g.follow("npm run backup -- --download")
 	after := w.storedRooms("game").clocks
 	harness.WaitFor(g.t, "the load to outlast the backup", func() bool { return w.storedRooms("game").clocks > after })
 	load.Kill()
 
-	g.follow("scp ")
-	copies, err := filepath.Glob(g.dir + "/home/*/*.tar.gz")
+	copies, err := filepath.Glob(g.downloads() + "/*/*.tar.gz")
 	if err != nil || len(copies) != 1 {
 		g.t.Fatalf("got the copies %q, %v", copies, err)
 	}
