@@ -28,15 +28,15 @@ type Machine struct {
 // "m" and the machine's PID has the address gateway. A nil router is the test's own network namespace. The machine's nodes order their
 // certificates from https://GATEWAY/acme.
 func BootMachine(router *faultnet.Host, addr, gateway, userData string) (*Machine, error) {
-	return boot(router, addr, gateway, userData)
+	return boot(router, addr, gateway, "", userData)
 }
 
 // BootMachineAs is like BootMachine for a machine that has the network namespace of host. Its nodes order from https://AUTHORITY/acme.
 func BootMachineAs(host *faultnet.Host, authority, userData string) (*Machine, error) {
-	return boot(host, "", authority, userData)
+	return boot(host, "", authority, "", userData)
 }
 
-func boot(router *faultnet.Host, addr, gateway, userData string) (*Machine, error) {
+func boot(router *faultnet.Host, addr, gateway, disk, userData string) (*Machine, error) {
 	cgroups, err := exec.Command("findmnt", "-fnt", "cgroup2", "-o", "TARGET").Output()
 	if err != nil {
 		return nil, fmt.Errorf("machines need a mounted cgroup2: %w", err)
@@ -45,7 +45,7 @@ func boot(router *faultnet.Host, addr, gateway, userData string) (*Machine, erro
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("sh", "-c", bootScript, "boot.sh", WorkDir, cgroup, addr, gateway)
+	cmd := exec.Command("sh", "-c", bootScript, "boot.sh", WorkDir, cgroup, addr, gateway, disk)
 	if addr == "" {
 		cmd = router.Command("sh", cmd.Args[1:]...)
 	}

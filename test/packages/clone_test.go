@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-func TestMain(m *testing.M) { harness.Main(m, new(authority)) }
+func TestMain(m *testing.M) { harness.Main(m, new(authority), new(machineOwner)) }
 
 // The clone has the last commit, so this test ignores uncommitted changes of the code.
 func TestChatRunsAsInstalledFromAFreshClone(t *testing.T) {

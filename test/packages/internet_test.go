@@ -97,6 +97,10 @@ func (w *internet) publishRecords(output string) {
 func (w *internet) boot(region string) *server {
 	machine, err := harness.BootMachineAs(w.network.Host(region), w.address("authority"), bootScript)
 	harness.Check(w.t, err)
+	return w.setUp(region, machine)
+}
+
+func (w *internet) setUp(region string, machine machine) *server {
 	s := &server{t: w.t}
 	s.adopt(machine, w.apiCertificate)
 	s.install(w.publicKey, "/etc/ssh/developer.pub")

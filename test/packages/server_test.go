@@ -30,9 +30,15 @@ const (
 // server is the fresh machine of deploy.md. Its only neighbour has the players and the certificate authority, and no route outward.
 type server struct {
 	t       *testing.T
-	machine *harness.Machine
+	machine machine
 	outside *faultnet.Host
 	issued  trust
+}
+
+// machine is a harness.Machine or a harness.RebootingMachine.
+type machine interface {
+	Command(args ...string) *exec.Cmd
+	Close() error
 }
 
 func bootServer(t *testing.T) *server {
@@ -49,7 +55,7 @@ func bootServer(t *testing.T) *server {
 const bootScript = "#!/bin/sh\ntouch /booted\n"
 
 // adopt waits for a machine, and gives it Node and the certificate of the authority's API. It has no mirror for apt.
-func (s *server) adopt(machine *harness.Machine, apiCertificate string) {
+func (s *server) adopt(machine machine, apiCertificate string) {
 	t := s.t
 	s.machine = machine
 	t.Cleanup(func() {
