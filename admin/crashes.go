@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -30,4 +31,21 @@ type RoomSuspect struct {
 // RetryRoom ends a room's quarantine, and lets the room again accept the users and requests that were refused for crashing its backends.
 func (c *Client) RetryRoom(ctx context.Context, app, room string) (crash RoomCrash, err error) {
 	return crash, c.do(ctx, http.MethodPost, roomPath(room)+"/retry", appFilter(app), nil, &crash)
+}
+
+// RetriedRooms is the response to POST /v1/retry.
+type RetriedRooms struct {
+	Rooms []string `json:"rooms"` // the IDs of the rooms that were quarantined, or refused a user or a request
+}
+
+// RetryAllRooms is RetryRoom for all rooms of an app. It also shortens the wait of the calls that are suspected of crashes. app may be
+// empty if the cluster has only one.
+func (c *Client) RetryAllRooms(ctx context.Context, app string) (retried RetriedRooms, err error) {
+	return retried, c.do(ctx, http.MethodPost, "/v1/retry", appFilter(app), nil, &retried)
+}
+
+// DropIfBlocked makes the rooms of a backend fail over now if its event loop is blocked. Otherwise the cluster waits for the backend's
+// functionTimeout, so that the blocking call does not reach the next backend. A backend that is not blocked is unaffected.
+func (c *Client) DropIfBlocked(ctx context.Context, backend uint64) error {
+	return c.do(ctx, http.MethodPost, fmt.Sprintf("/v1/backends/%d/drop-if-blocked", backend), nil, nil, new(struct{}))
 }

@@ -10,10 +10,27 @@ import (
 )
 
 type roomRetryCommand struct {
-	roomFlags
+	adminFlags
+	outputFlags
+	appFilter
+	All  bool   `help:"Whether to retry all rooms of the app."`
+	Room string `arg:"" optional:"" help:"Name or ID of the room."`
 }
 
 func (c *roomRetryCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if c.All == (c.Room != "") {
+		return usageErrorf("name a room, or else pass --all")
+	}
+	if c.All {
+		retried, err := client.RetryAllRooms(ctx, app)
+		if err != nil {
+			return err
+		}
+		return c.print(w, retried, func(t io.Writer) {
+			writeRow(t, fmt.Sprintf("Rooms that reach their backends again: %d", len(retried.Rooms)))
+		})
+	}
+
 	if err := checkRoom(c.Room); err != nil {
 		return err
 	}

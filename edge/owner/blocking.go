@@ -129,6 +129,14 @@ func (b *blockingReports) keepsTunnel() bool {
 	return report != nil && time.Since(report.deadline) < exitMargin
 }
 
+// DropIfBlocked closes the tunnel of a backend whose watchdog has reported a block, instead of waiting for its deadline. Its rooms then
+// fail over like those of any silent backend. It does nothing to a backend that is not blocked.
+func (o *Owner) DropIfBlocked(id wire.BackendID) {
+	if t := o.Tunnel(id); t != nil && t.blocking.get() != nil {
+		t.Conn.Close(tunnel.ReasonIdle)
+	}
+}
+
 // expectWatchdog stores the key of the backend's watchdog connection, and tells the backend to open it.
 func (b *blockingReports) expectWatchdog(f tunnel.Trace) {
 	b.mu.Lock()

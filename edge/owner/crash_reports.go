@@ -47,3 +47,29 @@ func (cr *crashReports) LiftRefusals(key room.Key) bool {
 	cr.publishRecord(key.App, record)
 	return true
 }
+
+// PardonRooms applies crashes.Record.Pardon to all rooms of an app that this node knows of, and tells the other nodes. It returns the rooms
+// that had a refusal. Each node must call it, because only the owner node can end the wait of a session.
+func (o *Owner) PardonRooms(app wire.AppID) (lifted []wire.RoomID) {
+	now := time.Now()
+	for _, record := range o.crashReports.log.Records(app, now) {
+		if record.IsRefusing(now) {
+			lifted = append(lifted, record.Room)
+		}
+		hasChanged := record.Pardon()
+		if hasChanged {
+			o.publishRecord(app, record)
+		}
+		r := o.rooms.Find(room.Key{App: app, ID: record.Room})
+		if r == nil {
+			continue
+		}
+		r.Update(func() {
+			if h := hostedRoomOf(r); h != nil && h.probation.isRunning() {
+				h.probation.stop()
+				h.endProbation() // this starts a shorter one if the suspect must still wait
+			}
+		})
+	}
+	return lifted
+}

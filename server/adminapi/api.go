@@ -191,6 +191,8 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		methodAbilities.Handler(a.rooms.localAbilities),
 		methodCheck.Handler(a.rooms.checkLocal),
 		methodDryRun.Handler(a.rooms.checkLocal),
+		methodPardon.Answer(a.rooms.pardonLocal),
+		methodDropIfBlocked.Answer(a.rooms.dropLocalIfBlocked),
 		methodOverdue.Answer(a.rooms.listLocalOverdue),
 		methodUnloadedFailing.Answer(a.rooms.localUnloadedFailing),
 		methodRevoked.Handler(a.apps.countRevoked),

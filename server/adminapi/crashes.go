@@ -1,13 +1,21 @@
 package adminapi
 
 import (
+	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
 	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var (
+	methodPardon        = rpc.Method[wire.AppID, []string]{Name: "pardon", Bulk: true}
+	methodDropIfBlocked = rpc.Method[wire.BackendID, struct{}]{Name: "drop-if-blocked", Bulk: true}
 )
 
 // describeCrashes converts a room's crash case to two API values. crash is the first handler call that is known to crash the room's
@@ -46,4 +54,35 @@ func (h *roomHandler) retryRoom(_ *http.Request, f sessionFilter) (any, error) {
 	}
 	crash, _ := describeCrashes(h.router.CrashCase(f.App, id))
 	return crash, nil
+}
+
+// retryAllRooms asks every node, because one that has restarted lacks the earlier crash records.
+func (h *roomHandler) retryAllRooms(r *http.Request) (any, error) {
+	app, err := onlySelectedApp(r, h.cluster.Table())
+	if err != nil {
+		return nil, err
+	}
+	lists, _ := askAll(r.Context(), h.cluster.Nodes(), methodPardon, app)
+	rooms := slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+	return admin.RetriedRooms{Rooms: emptyIfNil(rooms)}, nil
+}
+
+func (h *roomHandler) pardonLocal(_ context.Context, app wire.AppID) (rooms []string) {
+	for _, id := range h.router.Owner().PardonRooms(app) {
+		rooms = append(rooms, id.String())
+	}
+	return rooms
+}
+
+func (h *roomHandler) dropIfBlocked(r *http.Request) (any, error) {
+	backend, err := h.selectBackend(r, r.PathValue("backend"))
+	if err != nil {
+		return nil, err
+	}
+	return askOwner(r.Context(), h.cluster.Nodes(), backend, methodDropIfBlocked, backend.ID)
+}
+
+func (h *roomHandler) dropLocalIfBlocked(_ context.Context, id wire.BackendID) struct{} {
+	h.router.Owner().DropIfBlocked(id)
+	return struct{}{}
 }

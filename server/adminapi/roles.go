@@ -55,10 +55,18 @@ func (h *roomHandler) prepareBackends(r *http.Request) (any, error) {
 	return req, apiError(h.cluster.PrepareBackends(r.Context(), &placement.PrepareBackends{App: app, Standby: req.Standby, Names: req.Names}))
 }
 
-// decodeForStandby decodes a request's body, and returns the app that ?app= names, or else the cluster's only app.
+// decodeForStandby decodes a request's body, and returns its app.
 func (h *roomHandler) decodeForStandby(r *http.Request, body any) (wire.AppID, error) {
-	apps, err := selectedApps(r, h.cluster.Table())
-	if err := cmp.Or(err, admin.Decode(r, body), h.checkLevel("standby backends need", placement.StandbyLevel)); err != nil {
+	if err := cmp.Or(admin.Decode(r, body), h.checkLevel("standby backends need", placement.StandbyLevel)); err != nil {
+		return wire.AppID{}, err
+	}
+	return onlySelectedApp(r, h.cluster.Table())
+}
+
+// onlySelectedApp returns the app that ?app= names, or else the cluster's only app.
+func onlySelectedApp(r *http.Request, table *placement.Table) (wire.AppID, error) {
+	apps, err := selectedApps(r, table)
+	if err != nil {
 		return wire.AppID{}, err
 	}
 	if len(apps) != 1 {

@@ -70,6 +70,8 @@ func (a *API) routes() []route {
 		{"POST /v1/drain", operator, afterJoin, a.rooms.drainBackend},
 		{"GET /v1/backends/{backend}/abilities", operator, afterJoin, a.rooms.getAbilities},
 		{"POST /v1/backends/{backend}/check", operator, afterJoin, a.rooms.checkBackend},
+		{"POST /v1/backends/{backend}/drop-if-blocked", operator, afterJoin, a.rooms.dropIfBlocked},
+		{"POST /v1/retry", operator, afterJoin, a.rooms.retryAllRooms},
 		{"POST /v1/roles", operator, afterJoin, a.rooms.setRoles},
 		{"PUT /v1/prepared", operator, afterJoin, a.rooms.prepareBackends},
 		{"POST /v1/adopt-store", operator, afterJoin, a.rooms.adoptStore},

@@ -232,6 +232,22 @@ func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	return c
 }
 
+// Records applies an app's reports whose backends are gone, and returns all of its records.
+func (l *Log) Records(app wire.AppID, now time.Time) (records []Record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	a := l.apps[app]
+	if a == nil {
+		return nil
+	}
+	l.settle(a, now)
+	for e := range maps.Values(a.records) {
+		records = append(records, e.Record)
+	}
+	return records
+}
+
 // CrashingRooms applies the reports whose backends are gone, and then returns the records that have a fatal call, by app.
 func (l *Log) CrashingRooms(now time.Time) map[wire.AppID][]Record {
 	l.mu.Lock()

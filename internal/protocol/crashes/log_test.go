@@ -197,3 +197,23 @@ func TestTraceBeginsWithTheSecondCrashAndEndsByTheClock(t *testing.T) {
 		t.Errorf("after a crash that comes much later, a room is traced for %v", got)
 	}
 }
+
+func TestPardonLiftsARefusalAndResetsTheProbation(t *testing.T) {
+	l := &Log{Backends: liveBackends{}}
+	report := quarantine()
+	report.Records = append(report.Records, Record{Room: 8, Suspect: Call{Handler: wire.HandlerLoad}, Crashes: 6})
+	l.Add(report, start)
+
+	for _, record := range l.Records(wire.AppID{}, start) {
+		if !record.Pardon() || record.Pardon() {
+			t.Errorf("room %v: want a change by the first pardon only", record.Room)
+		}
+		l.Add(Report{Records: []Record{record}}, start)
+	}
+	if refuses(l, "v1", start) {
+		t.Error("the room is still refused")
+	}
+	if c := l.Lookup(wire.AppID{}, 8, start); !c.HasSuspect() || c.TryAt(start) != start.Add(probation) {
+		t.Errorf("got %+v, want a suspect with the shortest probation", c)
+	}
+}

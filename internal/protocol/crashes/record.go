@@ -210,6 +210,15 @@ func (r *Record) CallEnded(c Call) bool {
 	return true
 }
 
+// Pardon ends the room's refusals and resets its probation, because the code that crashed is gone. The suspect stays, so that the search
+// need not start over if the new code crashes too. Pardon reports whether the record has changed.
+func (r *Record) Pardon() (hasChanged bool) {
+	before := *r
+	r.Lifted = r.HasFatalCall()
+	r.Crashes = min(r.Crashes, 1)
+	return *r != before
+}
+
 // markFatal makes c the room's newest fatal call, and starts a new period of refusals. It quarantines a room that cannot go on without the
 // call or has too many blames. For an alarm, countAlarmRuns decides that. A fatal message is dropped, and never runs again. Any other
 // call stays a suspect, so that its next try costs only one backend.
