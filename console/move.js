@@ -15,8 +15,11 @@ const MOVE_TIMEOUT = 60_000; // longer than the node's own timeout
  * @returns {Promise<{ fromName: string, toName: string }>} admin.Move
  */
 export function moveRoom({ appId, room, name, backend }, options) {
-  const path = withQuery("rooms/-/move", { room: name || room, app: appId });
-  return request("POST", path, { from: backend, ...options }, { timeout: MOVE_TIMEOUT });
+  const path = withQuery(`rooms/${room}/move`, { app: appId });
+  return request("POST", path, { from: backend, ...options }, { timeout: MOVE_TIMEOUT }).catch((error) => {
+    if (name) error.message = error.message.replace(`"${room}"`, () => JSON.stringify(name)); // the node quotes the ID
+    throw error;
+  });
 }
 
 /** @param {Room} room @param {string} name */

@@ -107,14 +107,14 @@ function story(range, list) {
   ];
 }
 
-/** Returns the one user that the page's parameters select, if any. A banned user may have no events. */
+/** Returns the one user that the page's parameters select, if any. An ID wins over a name, which any player can choose. */
 function findUser({ app, user }, { list, users, bans }) {
   if (!user) return undefined;
   const candidates = list.isPrefix ? [] : users;
-  const exact = candidates.filter((other) => other.user === user); // another user may have this ID as a name
+  const exact = candidates.filter((other) => other.user === user);
   const banned = bans.filter((ban) => ban.user === user);
   const linked = app ? [{ appId: app, user }] : [];
-  const matches = [exact, candidates, banned, linked].find(({ length }) => length > 0);
+  const matches = [exact, linked, banned, candidates].find(({ length }) => length > 0);
   return matches?.length === 1 ? matches[0] : undefined;
 }
 

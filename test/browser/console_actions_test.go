@@ -246,6 +246,13 @@ func testBanAndUnban(t *testing.T, browser *harness.Browser) {
 	tab.Click(".ban button", "Unban")
 	tab.WaitText(".notice", "Unbanned long gone.")
 
+	// A link to that user must not lead to a player who has chosen the ID as a name.
+	joinAs(t, node, app, "long gone", "lobby")
+	goTo(tab, "people?user=id-long+gone")
+	tab.WaitText(".story", "Joined")
+	goTo(tab, "people?user=long+gone&app="+app.ID)
+	tab.WaitUntil(`$("h1").textContent === "long gone" && $(".ban")`)
+
 	tab.Click("nav a", "People")
 	tab.WaitUntil(`$$(".bans tbody tr").length === 1 && !$("main img")`)
 	tab.Click(".bans button", "Unban")

@@ -35,7 +35,7 @@ export declare class SurvivedErrors {
 }
 /**
  * Answers the node's request for a room's activity with a Trace frame, which has the measurements of the room's fastest ticker, its
- * survived exceptions and its dropped messages. The body is empty if the backend does not have the room.
+ * survived exceptions, its dropped messages and its kind. The body is empty if the backend does not have the room.
  * @param {Tunnel} tunnel @param {Required<Frame>} question @param {RoomState} [room]
  */
 export declare function reportActivity(tunnel: Tunnel, question: Required<Frame>, room?: RoomState): void;
