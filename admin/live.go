@@ -57,7 +57,7 @@ type Live struct {
 	Backends []Backend   `json:"backends"` // the first MaxLiveBackends
 	Rooms    []Room      `json:"rooms"`    // up to MaxLiveRooms: failing and hung ones, and those with the most sessions
 
-	// Health is what GET /v1/problems returns for the stream's app, or for all apps. An app is missing until it has been judged.
+	// Health is what GET /v1/problems returns for the stream's app, or for all apps. It is empty while the node has no lease.
 	Health []AppHealth `json:"health"`
 
 	Failures []LiveFailure `json:"failures"` // of the last five minutes, oldest first; the last one of each of MaxLiveFailures rooms

@@ -17,6 +17,9 @@ import (
 // ReasonOtherStore says that a room waits because none of its app's backends has the room's store.
 const ReasonOtherStore = room.ReasonOtherStore
 
+// ReasonRoomLimit says that a room cannot start because its app has too many.
+const ReasonRoomLimit = room.ReasonRoomLimit
+
 // CheckBan returns an [api.BanError] if the user is banned from the app.
 func (r *Router) CheckBan(app wire.AppID, user string) error {
 	if refusal := r.rooms.CheckBan(app, user); refusal != nil {

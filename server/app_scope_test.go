@@ -20,6 +20,7 @@ import (
 // appRoutes repeats the rows that accept an app's secret, so that no route opens to apps by mistake.
 var appRoutes = []string{
 	"GET /v1/viewer",
+	"GET /v1/problems",
 	"GET /v1/backends",
 	"GET /v1/rooms",
 	"GET /v1/rooms/{room}",

@@ -34,12 +34,12 @@ import (
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/server/events"
+	"github.com/trunkline-edge/trunkline/server/health"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/stores"
 	"github.com/trunkline-edge/trunkline/server/storescan"
-	"github.com/trunkline-edge/trunkline/server/uptime"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -64,7 +64,7 @@ type dataPlane struct {
 	moves     *moves.Dispatcher
 	stores    *stores.Watcher
 	scanner   *storescan.Scanner
-	uptime    *uptime.Checker
+	health    *health.Monitor
 	endpoints *api.API
 	client    *client.Server
 	drain     *drain.Drainer
@@ -114,7 +114,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 
 	n.api.Join(adminapi.Services{
 		Router: p.router, Disconnects: &p.disconnects, Moves: p.moves, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
-		Scaling: p.scaling, Waker: p.waker, Usage: p.usage, DNS: p.dns, Processes: n.processes,
+		Scaling: p.scaling, Waker: p.waker, Usage: p.usage, DNS: p.dns, Processes: n.processes, Health: p.health,
 	}, p.rpcHandlers(n.spread)...)
 	n.joined.Store(p)
 	return p, nil
@@ -131,7 +131,7 @@ func (p *dataPlane) initOverloadControl(log *slog.Logger) {
 // rpcHandlers returns the data plane's handlers for calls from other nodes, such as moves, usage queries and drain steps. Before the join,
 // these calls fail with adminapi.ErrStarting.
 func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
-	return slices.Concat(p.moves.Handlers(), p.stores.Handlers(), p.scanner.Handlers(), routerHandlers(p.router), []rpc.Handler{
+	return slices.Concat(p.moves.Handlers(), p.stores.Handlers(), p.scanner.Handlers(), p.health.Handlers(), routerHandlers(p.router), []rpc.Handler{
 		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 			return topics.Serve(from.NodeID, body)
 		}),
@@ -144,7 +144,6 @@ func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
 		mesh.MethodRTTs.Handler(p.regions.ServeProbe),
 		drain.Method.Answer(p.drain.Step),
 		p.scaling.Handler(),
-		p.uptime.Handler(),
 	})
 }
 
@@ -193,7 +192,11 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	p.moves.SetOwner(p.router.Owner())
 	p.stores = &stores.Watcher{Cluster: n.cluster, Router: p.router, Log: n.log, AdoptsAny: n.hooks.AdoptsAnyStore()}
 	p.scanner = &storescan.Scanner{Cluster: n.cluster, Owner: p.router.Owner(), Log: n.log, Mode: storescan.Mode(s.StoreScan)}
-	p.uptime = uptime.New(n.cluster, p.router.Owner(), n.checkClusterReady)
+	p.health = health.New(health.Config{
+		Cluster: n.cluster, Router: p.router, History: n.history, CheckTable: n.checkClusterReady,
+		BrokenRooms: adminapi.BrokenRooms(n.cluster, p.router, n.history),
+	})
+	n.events.Stream.Subscribe(events.Local, p.health.Add)
 	return nil
 }
 
@@ -219,7 +222,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
-		Keys: n.tokenKeys().all, Slots: p.slots, Load: p.load, IsServed: p.uptime.IsServed, HasBackend: p.uptime.HasBackend,
+		Keys: n.tokenKeys().all, Slots: p.slots, Load: p.load, IsPlayable: p.health.IsPlayable, HasBackend: p.health.HasBackend,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certs.DevHash

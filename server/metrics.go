@@ -42,10 +42,11 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	}
 	collectLinks(emit, adminapi.Links(n.cluster, p.router))
 
-	// Emit the metrics per app last, so that the limit on series never omits those of the node. Those for autoscalers are left out
-	// while the node's cluster is not ready.
-	if n.checkClusterReady() == nil { // an autoscaler must not act on a stale table
+	// Emit the metrics per app last, so that the limit on series never omits those of the node. Those for autoscalers and of
+	// health are left out while the node's cluster is not ready.
+	if n.checkClusterReady() == nil { // nobody must act on a stale table
 		p.scaling.Collect(emit)
+		p.health.Collect(emit)
 	}
 	collectCrashingRooms(emit, p.router)
 	n.api.CollectBrokenRooms(emit)

@@ -168,7 +168,7 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	run.start(ctx, "homecoming", p.moves.ReturnHome)
 	run.start(ctx, "stores", p.stores.Run)
 	run.start(ctx, "store scan", p.scanner.Run)
-	run.start(ctx, "uptime", p.uptime.Run)
+	run.start(ctx, "health", p.health.Run)
 	run.start(ctx, "alarms", p.waker.Run)
 	run.start(ctx, "scaling", p.scaling.Run)
 	run.start(ctx, "console", n.api.Live.Run)

@@ -17,6 +17,7 @@ type commands struct {
 	Keygen keygenCommand `cmd:"" help:"Generate a cluster key file."`
 
 	Status   statusCommand   `cmd:"" help:"Show the status of a node and its cluster." group:"A running node:"`
+	Problems problemsCommand `cmd:"" help:"Show whether players can play, and what is wrong with each app." group:"A running node:"`
 	Console  consoleCommand  `cmd:"" help:"Log a browser in to the web console." group:"A running node:"`
 	Health   healthCommand   `cmd:"" help:"Exit with status 0 if the node is ready, 1 if not." group:"A running node:"`
 	Members  membersCommand  `cmd:"" help:"List the nodes of a cluster." group:"A running node:"`

@@ -48,6 +48,7 @@ func TestCommandsPrintTablesAndJSON(t *testing.T) {
 		"key-add":       "key add",
 		"key-use":       "key use 5f2a9c01",
 		"key-drop":      "key drop 77aa0000 --yes",
+		"problems":      "problems",
 		"backends":      "backends",
 		"rooms":         "rooms",
 		"rooms-page":    "rooms --limit 1",

@@ -115,7 +115,7 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 // Every label in the dashboard and the alert rules must come from Trunkline's metrics or from Prometheus.
 func TestDeployUsesLabelsThatExist(t *testing.T) {
 	t.Parallel()
-	known := []string{"job", "instance", "le", "peer", "status", "direction", "reason", "result", "app", "transport", "fault", "room", "handler", "function"}
+	known := []string{"job", "instance", "le", "peer", "status", "direction", "reason", "result", "app", "transport", "fault", "code"}
 	label := regexp.MustCompile(`\{\{ ?(?:\$labels\.)?([a-z_]+) ?\}\}|\b(?:by|on|without) \(([a-z_, ]+)\)|[{,]([a-z_]+)(?:=|!=|=~|!~)\\?"`)
 	for _, file := range append([]string{"deploy/alerts/trunkline.rules.yml"}, dashboards...) {
 		text, err := os.ReadFile(filepath.Join(repository, file))

@@ -105,6 +105,7 @@ func startFakeAdmin(t *testing.T) string {
 		"GET /v1/apps":             admin.AppList{Apps: fakeApps},
 		"GET /v1/viewer":           admin.Viewer{Role: admin.RoleOperator, Apps: []admin.ViewerApp{{ID: gameApp}, {ID: shopApp, Name: "shop"}}},
 		"GET /v1/backends":         admin.BackendList{Backends: []admin.Backend{fakeBackend, {ID: 13, App: shopApp, BackendName: "old", Kind: "legacy", Gen: 1}}},
+		"GET /v1/problems":         admin.HealthList{Apps: fakeHealth},
 		"GET /v1/rooms?limit=1000": admin.RoomList{Rooms: fakeRooms},
 		"GET /v1/rooms?limit=1":    admin.RoomList{Rooms: fakeRooms[:1], Next: gameApp + "/1z"},
 		"GET /v1/rooms/1z":         admin.RoomLocationList{Where: []admin.RoomLocation{{Room: fakeRooms[0], Owner: &fakeBackend}, {Room: fakeRooms[1]}}},
@@ -139,4 +140,13 @@ func serveResponses(t *testing.T, responses map[string]any) string {
 	}))
 	t.Cleanup(s.Close)
 	return s.URL
+}
+
+var fakeHealth = []admin.AppHealth{
+	{App: gameApp, Playable: true, Problems: []admin.Problem{}},
+	{App: shopApp, Name: "shop", Problems: []admin.Problem{{
+		Code: admin.ProblemRoomsFailing, StopsPlay: true, Message: `2 rooms are failing in "load".`,
+		Next: "trunkline rooms why 1z --app shop", NextInProject: "npm run rollback",
+		Rooms: []admin.ProblemRoom{{Room: "1z"}, {Room: "2z", Name: "cart:\x1b[2J"}},
+	}}},
 }

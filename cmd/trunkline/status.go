@@ -20,18 +20,19 @@ type statusCommand struct {
 	queryFlags
 }
 
-// statusOutput is the output of status --json: the node's status, its readiness checks, and the cluster's status or the error about it.
+// statusOutput is the output of status --json: the node's status, its readiness checks, the cluster's status and the apps' health.
 type statusOutput struct {
 	admin.Status
 	Checks  []admin.Check        `json:"checks"`
 	Cluster *admin.ClusterStatus `json:"cluster,omitempty"`
 	// ClusterError is set instead of Cluster if the request for the cluster's status failed.
-	ClusterError string `json:"clusterError,omitempty"`
-	// Warnings name the backends that get no room because of their store.
-	Warnings []string `json:"warnings,omitempty"`
+	ClusterError string            `json:"clusterError,omitempty"`
+	Health       []admin.AppHealth `json:"health,omitzero"`
+	// HealthError is set instead of Health if the request for it failed.
+	HealthError string `json:"healthError,omitempty"`
 }
 
-func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client, names appNames) error {
 	st, err := client.Status(ctx)
 	if err != nil {
 		return err
@@ -43,9 +44,7 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 
 	out := statusOutput{Status: st, Checks: ready.Checks}
 	var listing sync.WaitGroup // both requests may wait for an unresponsive node
-	if st.Backends > 0 {
-		listing.Go(func() { out.Warnings = storeWarnings(ctx, client) })
-	}
+	listing.Go(func() { out.Health, out.HealthError = askHealth(ctx, client) })
 	if cluster, err := client.ClusterStatus(ctx); err != nil {
 		out.ClusterError = err.Error()
 	} else {
@@ -60,26 +59,30 @@ func (c *statusCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		} else if out.Cluster.Cluster != "" { // empty until the node has joined
 			writeClusterRows(t, out.Cluster)
 		}
-		if len(out.Warnings) > 0 {
+		if out.HealthError != "" {
 			writeRow(t, "")
-		}
-		for _, warning := range out.Warnings {
-			writeRow(t, warning)
+			writeRow(t, "Cannot tell whether players can play: "+out.HealthError)
+		} else if len(out.Health) > 0 {
+			writeRow(t, "")
+			writeAppHealth(t, out.Health, names)
 		}
 	})
 }
 
-func storeWarnings(ctx context.Context, client *admin.Client) (warnings []string) {
-	backends, err := client.Backends(ctx, "")
-	if err != nil {
-		return []string{"Cannot check the backends' stores: " + err.Error()}
+// healthWait limits the wait for the apps' health, because scripts poll the status of nodes.
+const healthWait = 3 * time.Second
+
+func askHealth(ctx context.Context, client *admin.Client) (_ []admin.AppHealth, failure string) {
+	ctx, cancel := context.WithTimeout(ctx, healthWait)
+	defer cancel()
+	list, err := client.Problems(ctx, "")
+	switch {
+	case err == nil:
+		return list, ""
+	case ctx.Err() != nil:
+		return nil, "an app's backends or store have not responded yet; run 'trunkline problems'"
 	}
-	for _, b := range backends {
-		if b.OtherStore {
-			warnings = append(warnings, explainStoreProblem(b))
-		}
-	}
-	return warnings
+	return nil, err.Error()
 }
 
 type healthCommand struct{ adminFlags }

@@ -195,39 +195,27 @@ groups:
           runbook: docs/operations/alerts.md#trunklineforwardsslow
   - name: trunkline-service
     rules:
-      - alert: TrunklineNoBackend
-        expr: increase(trunkline_edge_joins_without_backend_total[5m]) > 0
+      # These two show the nodes' own judgment. The first delay outlasts a failover of the database.
+      - alert: TrunklineAppDown
+        expr: min by (job, app) (trunkline_app_playable) == 0 unless min by (job, app) (trunkline_app_scaled_to_zero) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No backend is available for clients at {{ $labels.instance }}.
-          runbook: docs/operations/alerts.md#trunklinenobackend
+          summary: Players of app {{ $labels.app }} cannot play.
+          runbook: docs/operations/alerts.md#trunklineappdown
+      - alert: TrunklineAppProblem
+        expr: max by (job, app, code) (trunkline_app_problem) unless on (job, app) trunkline_app_playable == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: App {{ $labels.app }} has the problem {{ $labels.code }}.
+          runbook: docs/operations/alerts.md#trunklineappproblem
       - alert: TrunklineHoldsOver
         expr: increase(trunkline_edge_holds_over_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} closed the clients of {{ $value | humanize }} rooms, for lack of a backend, a link or a quorum."
           runbook: docs/operations/alerts.md#trunklineholdsover
-      - alert: TrunklineRoomCrashesBackends
-        expr: max by (app, room, handler) (trunkline_crashing_room) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: The handler {{ $labels.handler }} of room {{ $labels.room }} crashes or blocks the backends of app {{ $labels.app }}.
-          runbook: docs/operations/alerts.md#trunklineroomcrashesbackends
-      - alert: TrunklineRoomsFailing
-        expr: sum by (job, app, function) (trunkline_failing_rooms) > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.function }} keeps failing in {{ $value }} rooms of app {{ $labels.app }}."
-          runbook: docs/operations/alerts.md#trunklineroomsfailing
-      - alert: TrunklineRoomsHung
-        expr: sum by (job, app, function) (trunkline_hung_rooms) > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.function }} blocks {{ $value }} rooms of app {{ $labels.app }}."
-          runbook: docs/operations/alerts.md#trunklineroomshung
       - alert: TrunklineProcessCannotStart
         expr: sum by (job, app, reason) (trunkline_room_process_recent_agent_faults) > 0
         labels: {severity: critical}
@@ -317,14 +305,6 @@ groups:
           runbook: docs/operations/alerts.md#trunklinemetricsleftout
   - name: trunkline-store
     rules:
-      # The delay outlasts a failover of the database.
-      - alert: TrunklineStoreFailing
-        expr: max by (job, app) (trunkline_scaling_failed_backends) > 0 and max by (job, app) (trunkline_scaling_capacity) == 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: Rooms of app {{ $labels.app }} cannot commit, because its backends report a failure and none is healthy.
-          runbook: docs/operations/alerts.md#trunklinestorefailing
       # The next two need node_exporter on the hosts of 'npm run deploy', under any job. The delay leaves time for one hourly retry.
       - alert: TrunklineBackupFailed
         expr: game_backup_unfinished == 1

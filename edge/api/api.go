@@ -81,7 +81,7 @@ func clientAddr(r *http.Request) netip.Addr {
 // New validates cfg and deps, and returns an API with all endpoints registered.
 func New(cfg Config, deps Deps) (*API, error) {
 	if deps.Admitter == nil || deps.Tokens == nil || deps.Providers == nil || deps.Logins == nil || deps.Apps == nil || deps.Rooms == nil ||
-		deps.Keys == nil || deps.Ready == nil || deps.IsServed == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil ||
+		deps.Keys == nil || deps.Ready == nil || deps.IsPlayable == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil ||
 		deps.HasBackend == nil || deps.ClientJS == nil || deps.AutoJS == nil {
 		return nil, errors.New("api: Deps lacks a required field")
 	}

@@ -133,8 +133,8 @@ type Deps struct {
 	Log       *slog.Logger
 	Memory    *memory.Budget // limits the memory of request bodies; nil means unlimited
 
-	// IsServed reports whether a backend serves the app and can commit its rooms. It may block for several seconds.
-	IsServed func(context.Context, wire.AppID) bool
+	// IsPlayable reports whether the app's players can play. It may block for several seconds.
+	IsPlayable func(context.Context, wire.AppID) bool
 	// HasBackend reports whether the app has a backend that could run its rooms. It does not block.
 	HasBackend func(wire.AppID) bool
 

@@ -29,7 +29,7 @@ func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
 
 // handleAppHealth is for uptime services. Anyone may call it, so all failures get the same response.
 func (a *API) handleAppHealth(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
-	if !a.deps.IsServed(r.Context(), app) {
+	if !a.deps.IsPlayable(r.Context(), app) {
 		return problemUnhealthy
 	}
 	return a.handleLivez(w, r)

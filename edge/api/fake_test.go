@@ -154,7 +154,7 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 		Tokens:   tokens, Providers: providers, Logins: testLogins{}, Apps: r.apps, Rooms: r.rooms,
 		Keys:  func() map[string]ed25519.PublicKey { return map[string]ed25519.PublicKey{"n1.1": public} },
 		Ready: func() error { return r.ready }, Regions: func() []Region { return nil },
-		IsServed: func(context.Context, wire.AppID) bool { return true }, HasBackend: func(wire.AppID) bool { return true },
+		IsPlayable: func(context.Context, wire.AppID) bool { return true }, HasBackend: func(wire.AppID) bool { return true },
 		Clock:    r.clock.Now,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
 		Log: log, Memory: memory.NewBudget(256 << 20),

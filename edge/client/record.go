@@ -1,6 +1,7 @@
 package client
 
 import (
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -142,6 +143,7 @@ type Disconnect struct {
 	Cause
 	Time     time.Time
 	Rejected bool
+	Addr     netip.Addr
 
 	ByBackend bool    // whether the backend chose Reason, which may therefore be game data
 	MayResume bool    // whether an SDK client is expected to continue its session on a new connection
@@ -202,7 +204,7 @@ func (c *client) recordDisconnect() {
 		return
 	}
 
-	d := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Time: time.Now(), Rejected: rejected}
+	d := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Time: time.Now(), Rejected: rejected, Addr: c.addr}
 	closed := c.closed.Load()
 	d.ByBackend = closed != nil && closed.kicked && !c.leftAsAsked()
 	if !rejected {

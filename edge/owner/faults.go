@@ -24,6 +24,8 @@ type Fault struct {
 	Epoch    wire.Epoch
 	At       time.Time
 	Function string // the application's function that has made the load fail, if the backend has named it
+	// IsNotFound means that the load's error became wire.CodeRoomNotFound, which is how a Go backend says that a room does not exist.
+	IsNotFound bool
 }
 
 // Faults holds the latest failed load or rejected commit of each room on this node's backends, for operators. Unlike a handler's failure,
@@ -46,12 +48,12 @@ func (f *Faults) Of(key room.Key) (Fault, bool) {
 }
 
 // refused records a Fault for a room whose load has failed. If the game has refused the room on purpose instead, it clears any Fault.
-func (f *Faults) refused(key room.Key, epoch wire.Epoch, hasFailed bool, function string) {
-	if !hasFailed {
+func (f *Faults) refused(key room.Key, epoch wire.Epoch, code wire.Code, load loadState) {
+	if !load.failed && code != wire.CodeInternal {
 		f.end(key, epoch)
 		return
 	}
-	f.set(key, Fault{Epoch: epoch, At: time.Now(), Function: function}, loadFaultTTL)
+	f.set(key, Fault{Epoch: epoch, At: time.Now(), Function: load.function, IsNotFound: code == wire.CodeRoomNotFound}, loadFaultTTL)
 }
 
 func (f *Faults) commitsRejected(key room.Key, epoch wire.Epoch) {

@@ -114,7 +114,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 
 	o := t.owner
 	if t.isAssigned(id, epoch) {
-		o.Faults.refused(t.key(id), epoch, load.failed || code == wire.CodeInternal, load.function)
+		o.Faults.refused(t.key(id), epoch, code, load)
 	}
 
 	why := o.mover.noteRefused(t, id, epoch, code, reason)

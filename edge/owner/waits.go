@@ -50,6 +50,12 @@ func (w *waitReporter) reasonOf(b *backend) wire.WaitReason {
 	return wire.NotWaiting
 }
 
+// IsResponsive reports whether a backend is attached to this node, and is neither silent nor blocked.
+func (w *waitReporter) IsResponsive(id wire.BackendID) bool {
+	b := w.backends.find(id)
+	return b != nil && w.reasonOf(b) == wire.NotWaiting
+}
+
 // Stalls returns the stalls that a backend has reported for its rooms, or nil if the backend has no tunnel to this node.
 func (w *waitReporter) Stalls(id wire.BackendID) map[wire.RoomID]room.Stall {
 	t := w.backends.Tunnel(id)

@@ -32,6 +32,9 @@ var (
 // ReasonOtherStore is the refusal's reason if the app has backends, but none of them has the room's store.
 const ReasonOtherStore = "No backend has the room's store; correct the backends' store, or run 'trunkline apps adopt-store'"
 
+// ReasonRoomLimit is the refusal's reason if a room cannot start because its app has too many.
+const ReasonRoomLimit = "the app has reached its room limit"
+
 // newcomer is a joining session or request that is queued on its room until the room has a ready path to a backend.
 type newcomer struct {
 	*caller

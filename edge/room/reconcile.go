@@ -269,7 +269,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, q placement.Place
 	case errors.Is(err, placement.ErrNoBackend) || ctx.Err() != nil:
 		return false, nil
 	case errors.Is(err, placement.ErrTooManyRooms):
-		return false, &entrance.Refusal{Code: wire.CodeTryLater, Reason: "the app has reached its room limit"}
+		return false, &entrance.Refusal{Code: wire.CodeTryLater, Reason: ReasonRoomLimit}
 	}
 
 	r.env.Stats.ProposalsFailed.Add(1)

@@ -25,6 +25,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/limits/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/alarms"
 	"github.com/trunkline-edge/trunkline/server/events"
+	"github.com/trunkline-edge/trunkline/server/health"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/server/live"
@@ -95,6 +96,7 @@ type Services struct {
 	Logins      *logins.Store
 	Webhooks    *webhook.Sender
 	Scaling     *scaling.Signal
+	Health      *health.Monitor
 	Waker       *alarms.Waker
 	Processes   *processes.Registry
 	Usage       *usage.Recorder // nil with --usage off
@@ -175,6 +177,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		policy: policy, inspections: new(ratelimit.Quota[wire.AppID]),
 	}
 	a.overview = overview{describer: describe, processes: s.Processes, started: a.node.Started, locations: a.node.Locations, localNodes: 1}
+	a.overview.health = s.Health
 	if a.node.Dev != nil {
 		a.overview.localNodes = a.node.Dev.Nodes
 	}

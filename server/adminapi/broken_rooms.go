@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/base/metrics"
 	"github.com/trunkline-edge/trunkline/server/history"
@@ -64,6 +66,21 @@ func (h *describer) brokenRooms(app *wire.AppID, limit int) (notes []roomNote) {
 		}
 	}
 	return notes
+}
+
+// BrokenRooms returns a function that lists the failing and hung rooms of this node's backends. Only a hung one has Waiting set.
+func BrokenRooms(c *cluster.Node, router *edge.Router, past *history.History) func() []admin.Room {
+	h := describer{cluster: c, router: router, history: past}
+	return func() (rooms []admin.Room) {
+		for _, note := range h.brokenRooms(nil, math.MaxInt) {
+			r := admin.Room{App: note.App, Room: note.Room, Name: note.Name, Failing: note.Failing}
+			if note.isHung() {
+				r.Waiting = note.Waiting
+			}
+			rooms = append(rooms, r)
+		}
+		return rooms
+	}
 }
 
 // localUnloadedFailing returns the rooms that this node's backends released while a function kept throwing. A nil app selects all apps.

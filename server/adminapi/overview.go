@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -14,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/health"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/processes"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -28,6 +30,7 @@ const maxScannedRows = 5000
 type overview struct {
 	describer
 	processes  *processes.Registry
+	health     *health.Monitor
 	started    time.Time
 	locations  *dns.Locations // nil without --geo-db
 	localNodes int            // the number of nodes in this process
@@ -145,7 +148,10 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 	}
 
 	var firstRooms []edge.OccupiedRoom
+	var judging sync.WaitGroup // a silent node must delay the observation only once
 	if watched {
+		only, _ := wire.ParseAppID(app) // zero for all apps
+		judging.Go(func() { state.Health = h.health.Current(ctx, only) })
 		firstRooms = h.firstRooms(req.App)
 	}
 	for _, room := range firstRooms {
@@ -173,6 +179,7 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 		state.Rooms = h.liveRooms(firstRooms, reports)
 		state.ProcessProblems = liveProcessProblems(reports)
 	}
+	judging.Wait()
 	return state
 }
 

@@ -48,6 +48,7 @@ func (a *API) routes() []route {
 		{"GET /v1/viewer", ownApp, afterJoin, a.apps.getViewer},
 		{"GET /v1/dns/{address}", operator, afterJoin, a.cluster.explainDNS},
 
+		{"GET /v1/problems", ownApp, afterJoin, a.listProblems},
 		{"GET /v1/backends", ownApp, afterJoin, a.rooms.listBackends},
 		{"GET /v1/rooms", ownApp, afterJoin, a.rooms.listRooms},
 		{"GET /v1/rooms/{room}", ownApp, afterJoin, a.rooms.findRoom},

@@ -46,6 +46,7 @@ func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
 		Time: time.Now(), Kind: tableKinds[change.Kind], Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause,
 		Reason: reasonOf(a),
 	}}
+	e.BackendID = change.Backend.ID
 
 	ofRoom := change.Kind == placement.Assigned || change.Kind == placement.Unassigned
 	if ofRoom {

@@ -50,6 +50,7 @@ type Event struct {
 	Join       JoinTime           // for admin.EventJoined and admin.EventResumed
 	Traffic    pipe.Stats         // for Measured
 	Disconnect *client.Disconnect // for the end of a connection; its reason may be game data
+	BackendID  wire.BackendID     // for a change of the table
 	Rooms      int                // for admin.EventBackendEnded, the rooms that the backend still had
 	Draining   bool               // for admin.EventBackendEnded
 }

@@ -82,7 +82,7 @@ func (f *feed) since(after time.Time) admin.Live {
 		Samples: filter(f.samples, func(s admin.Sample) bool { return s.Time.After(after) && time.Since(s.Time) <= history }),
 		Events:  filter(f.events, func(e admin.LiveEvent) bool { return e.Time.After(after) }),
 		Nodes:   f.state.Nodes, Links: f.state.Links, Backends: f.state.Backends, Rooms: f.state.Rooms, Failures: f.failures.current(),
-		ProcessProblems: f.state.ProcessProblems, Health: []admin.AppHealth{},
+		ProcessProblems: f.state.ProcessProblems, Health: f.state.Health,
 	}
 }
 

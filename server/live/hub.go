@@ -44,6 +44,7 @@ type State struct {
 	Counters      map[string]Counters // by node; nil if the observer has not queried the nodes
 
 	ProcessProblems []admin.ProcessProblem
+	Health          []admin.AppHealth
 }
 
 // Counters holds a node's uptime, and its numbers of messages, joins, leaves and requests since its start.

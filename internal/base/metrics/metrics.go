@@ -30,7 +30,7 @@ func Help() map[string]string {
 		&Clients{}, &QUIC{}, &UDP{}, &API{}, &Responses{}, &Tokens{}, &Providers{}, &LoginStore{}, &LoginStoreState{}, &DNS{}, &MeasuredNetworks{},
 		&Table{}, &Proposer{}, &Leader{}, &NodeLease{}, &Members{}, &NodePort{}, &Calls{}, &Relay{}, &Raft{}, &RaftEvents{}, &RaftDisk{},
 		&Node{}, &DataDir{}, &Buffers{}, &Certificates{}, &CertificateFiles{}, &ACME{}, &OTLP{}, &Scaling{}, &Webhook{}, &UsageFile{},
-		&UsagePackets{}, &Scrape{}, &Wakes{}, &WaitingWakes{}, &CrashingRoom{}, &BrokenRooms{}, &RoomProcesses{}, &Load{}, &Delays{},
+		&UsagePackets{}, &Scrape{}, &Wakes{}, &WaitingWakes{}, &CrashingRoom{}, &BrokenRooms{}, &AppHealth{}, &RoomProcesses{}, &Load{}, &Delays{},
 	} {
 		for f := range fields(set) {
 			help[f.name] = f.help

@@ -62,6 +62,13 @@ type CrashingRoom struct {
 	Found bool `crashing_room:"1 for each room whose handler has crashed or blocked backends in the last 10 minutes and has passed no try since, or is still refused, up to 10 for each app."`
 }
 
+// AppHealth is the cluster's judgment of one app, which is the same on every node. It has the label "app".
+type AppHealth struct {
+	Playable     bool           `app_playable:"1 if the app's players can play, as its health URL says. The same on every node."`
+	Problems     map[string]int `app_problem:"1 for each problem that trunkline problems lists for the app, by code. The same on every node." labels:"code"`
+	ScaledToZero bool           `app_scaled_to_zero:"1 if the app has no backend, none is known to have crashed last, and no client has waited for one in the last 2 minutes."`
+}
+
 // BrokenRooms counts the failing and hung rooms on this node's backends. It has the label "app".
 type BrokenRooms struct {
 	Failing map[string]int `failing_rooms:"Rooms that keep failing on each app's backends at this node, by function. Functions beyond 10 per app count as other." labels:"function"`

@@ -180,24 +180,32 @@ tests:
               summary: a closed the clients of 3 rooms, for lack of a backend, a link or a quorum.
               runbook: docs/operations/alerts.md#trunklineholdsover
 
-  - name: a dead database, a failover of 45 s, one backend's broken mount, and an app that has scaled to zero
+  - name: an outage whose cause varies, a failover of 45 s, one bad room, a slow call, and apps without a backend
     interval: 15s
     input_series:
-      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="dead"}', values: 0 2x11 0x4}
-      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="dead"}', values: 2000 0x11 2000x4}
-      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="b",app="dead"}', values: 0 2x11 0x4}
-      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="b",app="dead"}', values: 2000 0x11 2000x4}
-      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="failover"}', values: 0 2x3 0x12}
-      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="failover"}', values: 2000 0x3 2000x12}
-      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="mount"}', values: 1x17}
-      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="mount"}', values: 1000x17}
-      - {series: 'trunkline_scaling_failed_backends{job="trunkline",instance="a",app="zero"}', values: 0x17}
-      - {series: 'trunkline_scaling_capacity{job="trunkline",instance="a",app="zero"}', values: 0x17}
+      - {series: 'trunkline_app_playable{job="trunkline",instance="a",app="outage"}', values: 1 0x15 1x4}
+      - {series: 'trunkline_app_playable{job="trunkline",instance="b",app="outage"}', values: 1 0x15 1x4}
+      - {series: 'trunkline_app_problem{job="trunkline",instance="a",app="outage",code="backends-crashing"}', values: _ 1x15 stale}
+      - {series: 'trunkline_app_problem{job="trunkline",instance="a",app="outage",code="no-backend"}', values: _ 1 stale 1 stale}
+      - {series: 'trunkline_app_playable{job="trunkline",instance="a",app="failover"}', values: 1 0x3 1x16}
+      - {series: 'trunkline_app_problem{job="trunkline",instance="a",app="failover",code="store-failing"}', values: _ 1x3 stale}
+      - {series: 'trunkline_app_playable{job="trunkline",instance="a",app="room"}', values: 1x21}
+      - {series: 'trunkline_app_problem{job="trunkline",instance="a",app="room",code="rooms-quarantined"}', values: 1x15 stale}
+      - {series: 'trunkline_app_playable{job="trunkline",instance="a",app="slow"}', values: 1x21}
+      - {series: 'trunkline_app_problem{job="trunkline",instance="a",app="slow",code="rooms-hung"}', values: 1 stale}
+      - {series: 'trunkline_app_playable{job="trunkline",instance="a",app="zero"}', values: 0x21}
+      - {series: 'trunkline_app_problem{job="trunkline",instance="a",app="zero",code="no-backend"}', values: 1x21}
+      - {series: 'trunkline_app_scaled_to_zero{job="trunkline",instance="a",app="zero"}', values: 1x21}
+      - {series: 'trunkline_app_playable{job="trunkline",instance="a",app="died"}', values: 0x15 1x5}
+      - {series: 'trunkline_app_scaled_to_zero{job="trunkline",instance="a",app="died"}', values: 0x21}
     promql_expr_test:
-      - expr: count by (alertname, app) (count_over_time(ALERTS{alertstate="firing"}[1h]))
-        eval_time: 4m
-        exp_samples: [{labels: '{alertname="TrunklineStoreFailing",app="dead"}', value: 1}]
-      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname, app, code) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="TrunklineAppDown",app="outage"}', value: 1}
+          - {labels: '{alertname="TrunklineAppDown",app="died"}', value: 1}
+          - {labels: '{alertname="TrunklineAppProblem",app="room",code="rooms-quarantined"}', value: 1}
+      - {expr: *firing, eval_time: 5m, exp_samples: []}
 
   - name: backups that keep failing, succeed at the retry, have stopped, and catch up after a long shutdown
     interval: 5m
