@@ -28,6 +28,8 @@ type Status struct {
 	// ClockAheadMillis is the node's clock minus its peers' median, and so is negative if the node is behind. It is 0 unless the
 	// difference is too large for tokens.
 	ClockAheadMillis int64 `json:"clockAheadMillis,omitempty"`
+	// CurrentNodes is the Nodes of [CurrentNodes] in this node's table. It is nil only for a node that does not support them.
+	CurrentNodes []string `json:"currentNodes,omitzero"`
 
 	TableIndex uint64 `json:"tableIndex"` // index of the last applied change
 	Apps       int    `json:"apps"`

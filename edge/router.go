@@ -67,6 +67,8 @@ type Deps struct {
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 	// MayAttach, if set, can reject a backend whose secret is valid. It must not block.
 	MayAttach func(app wire.AppID, secret wire.Secret, from netip.Addr) bool
+	// IsOutdated, if set, reports whether the named backend must wait, because its host has missed a release. It must not block.
+	IsOutdated func(backendName string) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
 	OnAttached func(wire.BackendID)
 	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.
@@ -143,6 +145,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, DialBeside: deps.DialLane, Probe: deps.Probe})
 	r.owner.Remote = r.bridge
 	r.owner.MayAttach = deps.MayAttach
+	r.owner.IsOutdated = deps.IsOutdated
 	r.owner.OnAttached = deps.OnAttached
 	r.owner.OnProcess = deps.OnProcess
 	r.owner.Follow = deps.Follow

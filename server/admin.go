@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
+	"github.com/trunkline-edge/trunkline/server/current"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -75,6 +76,7 @@ func (n *node) status() admin.Status {
 		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()), FailedOrders: n.failedOrders(),
+		CurrentNodes: current.Read(n.cluster).Nodes,
 	}
 
 	if clock := n.cluster.Clock(); clock.Differs {

@@ -32,6 +32,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/alarms"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/current"
 	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/health"
@@ -74,6 +75,7 @@ type dataPlane struct {
 	quic      *quicport.Port  // nil if disabled
 	udp       *udpport.Port   // nil if disabled
 	dns       *dns.Server     // nil if disabled
+	site      *current.Site   // nil without --static
 
 	disconnects events.Disconnects
 }
@@ -178,6 +180,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	p.moves = moves.NewDispatcher(n.cluster, n.log)
 	deps.Follow = p.moves.Follow
 	deps.Gate = p.departure
+	deps.IsOutdated = func(backendName string) bool { return current.IsOutdatedBackend(n.cluster, backendName) }
 	deps.Probe = routerCalls{n.cluster.Nodes()}.probeBackend
 	deps.Targets = p.moves
 	deps.Slots = p.slots
@@ -255,7 +258,9 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		deps.OnRequest = p.usage.RecordRequest
 	}
 	if s.Static != "" {
-		deps.Files = static.New(static.Config{Dir: s.Static, Match: p.endpoints.SitePath, Count: p.endpoints.CountSiteResponse, Log: n.log})
+		files := static.New(static.Config{Dir: s.Static, Match: p.endpoints.SitePath, Count: p.endpoints.CountSiteResponse, Log: n.log})
+		p.site = current.NewSite(files, s.NodeID, s.Static, n.cluster, n.log)
+		deps.Files = p.site
 	}
 	if s.ClientPortTunnels == "on" || s.ClientPortTunnels == "auto" && s.Apps != "open" { // with open apps, a firewall may be the only guard
 		deps.Tunnels = p.router

@@ -172,6 +172,9 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	run.start(ctx, "alarms", p.waker.Run)
 	run.start(ctx, "scaling", p.scaling.Run)
 	run.start(ctx, "console", n.api.Live.Run)
+	if p.site != nil {
+		run.start(ctx, "site", p.site.Run)
+	}
 
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	startEach(ctx, run, "tunnels", tcp["tunnel"], func(ctx context.Context, ln net.Listener) error { return p.router.ServeTunnels(ctx, ln, n.tls) })

@@ -29,6 +29,7 @@ const (
 	Control Kind = "control" // calls between members
 	Link    Kind = "link"    // messages of clients and backends
 	Relay   Kind = "relay"   // a Link connection to a third node
+	Site    Kind = "site"    // HTTP requests for a static site
 	Join    Kind = "join"    // join requests, which non-members may also send
 )
 

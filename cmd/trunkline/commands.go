@@ -53,6 +53,8 @@ type commands struct {
 	Snapshot    snapshotCommand    `cmd:"" help:"Save, restore and inspect snapshots of the table." group:"A cluster:"`
 	Recover     recoverCommand     `cmd:"" help:"Recover from a lost quorum by making a stopped node the only voter." group:"A cluster:"`
 
+	SetCurrentNodes setCurrentNodesCommand `cmd:"" hidden:"" help:"Name the nodes whose hosts have the live release."`
+
 	Drill        drillCommand        `cmd:"" help:"Kill a backend or node of a local test cluster, and report what its clients saw." group:"Tools:"`
 	DrillBackend drillBackendCommand `cmd:"" hidden:"" help:"Run a backend for a drill."`
 

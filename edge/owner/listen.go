@@ -43,6 +43,7 @@ const (
 	refusedRate      = tunnel.ReasonRate
 	refusedDraining  = "draining"
 	refusedNoLease   = "no_lease"
+	refusedOutdated  = "outdated_host"
 	// refusedEmptyCluster is the reason for rejecting a returning backend while the cluster has no apps, and may await its restore. A native
 	// backend retries after it.
 	refusedEmptyCluster = "cluster_has_no_apps"

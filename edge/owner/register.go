@@ -60,6 +60,9 @@ func (r *registrar) ServeTunnel(ctx context.Context, reg *tunnel.Registration, c
 	case !r.env.TakesTunnel():
 		refusal = refusedDraining
 		conn.Close(wire.CodeRestart.String()) // this code lets a native backend keep its previous tunnel
+	case r.deps.IsOutdated != nil && r.deps.IsOutdated(reg.BackendName):
+		refusal = refusedOutdated
+		conn.Close(refusal)
 	default:
 		entry, _ := r.env.Table.App(app)
 		refusal = r.limits.within(app, entry.Listed, ratelimit.Addr(remote), func() string {

@@ -119,6 +119,7 @@ func (a *API) clusterRoutes() []route {
 		{"PUT /v1/cluster/profile", operator, afterJoin, withBody(a.cluster.setProfile)},
 		{"PUT /v1/cluster/leader-region", operator, afterJoin, withBody(a.cluster.preferLeaderRegion)},
 		{"DELETE /v1/cluster/leader-region", operator, afterJoin, a.cluster.clearLeaderRegion},
+		{"PUT /v1/cluster/current-nodes", operator, afterJoin, withBody(a.cluster.setCurrentNodes)},
 		{"GET /v1/raft/peers", operator, anytime, a.cluster.listPeers},
 		{"GET /v1/members", operator, anytime, encodeWith(oldjson.Member.Add, a.cluster.listMembers)},
 		{"DELETE /v1/members/{node}", operator, anytime, removeNode(a.node.Cluster.ForceRemove)},
