@@ -31,20 +31,29 @@ func (f deployFileFlags) runOnHosts(ctx context.Context, w *cli, cfg deploy.Conf
 type releaseFlags struct {
 	deployFileFlags
 	Force    bool            `help:"Whether to stop the old backends without a rollout."`
-	Watch    server.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"TIME" default:"10s" zero:"invalid"`
 	Timeout  server.Duration `help:"Maximum time that a room may take to load and save." placeholder:"TIME" default:"2m" zero:"invalid"`
 	Tolerate int             `help:"Number of rooms that may fail on the new backends, beside those that were already failing." placeholder:"N" default:"0"`
-	Rate     int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
 	Copies   string          `help:"Rooms whose copies are dry-run: all, or only stored rooms that are not running." enum:"all,stored" default:"all" placeholder:"all|stored"`
 }
 
-func (f *releaseFlags) run(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {
-	limits := rolloutCommand{Backends: []string{""}, Watch: f.Watch, Timeout: f.Timeout, Tolerate: f.Tolerate, Rate: f.Rate}
+type paceFlags struct {
+	Watch server.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"TIME" default:"10s" zero:"invalid"`
+	Rate  int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"10"`
+}
+
+// rollbackPaceFlags have faster defaults, because their release has been live before, and players may be waiting for it.
+type rollbackPaceFlags struct {
+	Watch server.Duration `help:"Time for which each room must run on its new backend without a failure." placeholder:"TIME" default:"2s" zero:"invalid"`
+	Rate  int             `help:"Maximum number of rooms to move per second, from 1 to 1000." placeholder:"N" default:"200"`
+}
+
+func (f *releaseFlags) run(ctx context.Context, w *cli, pace paceFlags, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {
+	limits := rolloutCommand{Backends: []string{""}, Watch: pace.Watch, Timeout: f.Timeout, Tolerate: f.Tolerate, Rate: pace.Rate}
 	if err := limits.check(); err != nil {
 		return err
 	}
 	cfg.Force = f.Force
-	cfg.RolloutFlags = []string{"--watch", f.Watch.String(), "--timeout", f.Timeout.String(), "--tolerate", fmt.Sprint(f.Tolerate), "--rate", fmt.Sprint(f.Rate)}
+	cfg.RolloutFlags = []string{"--watch", pace.Watch.String(), "--timeout", f.Timeout.String(), "--tolerate", fmt.Sprint(f.Tolerate), "--rate", fmt.Sprint(pace.Rate)}
 	if f.Copies != "all" { // a host with 0.6.0 lacks the flag
 		cfg.RolloutFlags = append(cfg.RolloutFlags, "--copies", f.Copies)
 	}
@@ -64,6 +73,7 @@ func (f setupFlags) config() deploy.Config {
 
 type deployCommand struct {
 	releaseFlags
+	paceFlags
 	setupFlags
 	SkipTests       bool `help:"Whether to deploy without running 'npm test' first."`
 	SkipCommitCheck bool `help:"Whether to deploy even if the checkout lacks the live release's commit."`
@@ -86,11 +96,12 @@ func (c *deployCommand) Run(ctx context.Context, w *cli) error {
 	case c.SwitchStore:
 		cfg.StoreChange = deploy.SwitchStore
 	}
-	return c.run(ctx, w, cfg, deploy.Run)
+	return c.run(ctx, w, c.paceFlags, cfg, deploy.Run)
 }
 
 type rollbackCommand struct {
 	releaseFlags
+	rollbackPaceFlags
 	To *string `help:"Name of a kept release, or a unique prefix of its commit. Default: the previous release." placeholder:"RELEASE"`
 }
 
@@ -106,7 +117,8 @@ func (c *rollbackCommand) Run(ctx context.Context, w *cli) error {
 			return usageErrorf("--to requires a release; list them with 'npm run releases'")
 		}
 	}
-	return c.run(ctx, w, deploy.Config{}, func(ctx context.Context, cfg deploy.Config) error { return deploy.Rollback(ctx, cfg, to) })
+	rollBack := func(ctx context.Context, cfg deploy.Config) error { return deploy.Rollback(ctx, cfg, to) }
+	return c.run(ctx, w, paceFlags(c.rollbackPaceFlags), deploy.Config{}, rollBack)
 }
 
 type restoreCommand struct {

@@ -68,7 +68,7 @@ func TestDeployedMatchSurvivesEverything(t *testing.T) {
 	w.awaitRegionOtherThan(match, "syd")
 	match.move()
 	match.move()
-	game.isRejected("deploy", w.address("syd")+" (line 6)", "Nothing was changed")
+	game.succeeds("deploy", w.address("syd")+" (line 6)", "was skipped")
 	game.list(withZone, "iad", "fra")
 	w.publishRecords(game.succeeds("deploy", "node syd-1 is down and not listed"))
 	match.move()

@@ -2,10 +2,12 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -34,4 +36,34 @@ func TestCommandsSkipHostsThatAreDownUnlessAllAre(t *testing.T) {
 			t.Errorf("%s: got %v after %q, want %q", c.hosts, err, said, c.want)
 		}
 	}
+}
+
+// Ctrl-C also reaches ssh, which may exit before the command has seen the signal.
+func TestCtrlCIsNotReportedAsAFailedHost(t *testing.T) {
+	target, _ := fakeTarget(t, "", "ready")
+	t.Setenv("MORE_OVERRIDES", "inspect() { :; }; lock() { :; }")
+	f, err := readFile(target.File)
+	testenv.Check(t, err)
+	f.hosts[0].address = netip.MustParseAddr("192.0.2.1")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err = withFleet(ctx, Config{Progress: func(string) {}}, f, noWait, func(_ context.Context, hosts *fleet) error {
+		hosts.hosts[0].abort()
+		time.AfterFunc(10*time.Millisecond, cancel)
+		return hosts.hosts[0].wrap(errDisconnected)
+	})
+	if !strings.HasPrefix(fmt.Sprint(err), "interrupted") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestFullDiskIsReportedAndKeepsTheSession(t *testing.T) {
+	h := localHost(t, "fra", `is_full() { [ "$1" = "${work:-}" ]; }`)
+	testenv.Check(t, h.call("eval", `ln -s /dev/full "$work/release.tgz"`))
+	err := h.upload("release.tgz", make([]byte, 1<<20))
+	if errors.Is(err, errDisconnected) || !strings.Contains(fmt.Sprint(err), "is full; free some space") {
+		t.Errorf("got %v", err)
+	}
+	testenv.Check(t, h.call("true"))
 }

@@ -152,6 +152,17 @@ func ownDatabase(servers ...*host) *database {
 	return &database{url: u, servers: servers}
 }
 
+// recordedDatabase returns the deploy's own database as a host's variables describe it. Its servers are nil unless their hosts are up.
+func recordedDatabase(f *fleet, recorded storeLocation) *database {
+	u := *recorded.url
+	u.Host = joinEndpoints(recorded.endpoints())
+	d := &database{url: &u}
+	for _, e := range recorded.endpoints() {
+		d.servers = append(d.servers, f.first(func(h *host) bool { return h.databaseEndpoint() == e }))
+	}
+	return d
+}
+
 // connectionLimit covers the pools of two releases, as during a rollout. It is rounded up, because each increase restarts PostgreSQL.
 func connectionLimit(backends, poolSize int) int {
 	needed := 2*backends*poolSize + spareConnections
@@ -200,6 +211,13 @@ func (d *database) checkReachable(h *host) error {
 // certificatePath depends on the content, so that backends with an earlier URL keep their file.
 func (d *database) certificatePath() string {
 	return fmt.Sprintf("/etc/game/database-%.6x.crt", sha256.Sum256([]byte(d.certificate)))
+}
+
+func (d *database) installCertificate(f *fleet) error {
+	if d.certificate == "" {
+		return nil
+	}
+	return f.each(func(h *host) error { return h.call("write_file", d.certificatePath(), "644", d.certificate) })
 }
 
 // urlFor returns the URL for a host's backends. A server reaches itself on loopback, because a NAT may not loop back to it.

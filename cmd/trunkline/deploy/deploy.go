@@ -36,6 +36,10 @@
 //	origin.go      its commit, and who deployed it when
 //	history.go     the releases that the hosts keep
 //	releases.go    rolling out and publishing a release
+//	rollback.go    returning to an earlier one
+//	catch_up.go    giving the live one to a host that lacks it
+//	current.go     the cluster's record of the hosts that have it
+//	partial.go     a deploy while a host is down
 //	processes.go   how many processes a release has on a host, and their memory
 //	fallback.go    the nodes that a backend uses while its own is down
 //	backups.go     the daily backup
@@ -100,15 +104,15 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	return withFleet(ctx, cfg, in.file, lockWait, func(ctx context.Context, hosts *fleet) error {
-		if err := hosts.requireAll(); err != nil {
-			return fmt.Errorf("%w\nNothing was changed", err)
-		}
 		if err := checkAndTest(ctx, cfg, hosts, in.env.variables); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
 		}
 		d := newDeployment(cfg, hosts, in)
 		if err := d.check(ctx); err != nil {
 			return fmt.Errorf("%w\nNothing was changed", err)
+		}
+		if len(hosts.down) > 0 {
+			return d.applyPartial()
 		}
 		return d.apply(ctx)
 	})
@@ -135,29 +139,6 @@ func checkAndTest(ctx context.Context, cfg Config, hosts *fleet, production vari
 		return err
 	}
 	return hosts.whileUnlocked(func() error { return testGame(ctx, cfg, production) })
-}
-
-// Rollback returns all reachable hosts to the release that to names, by its name or a prefix of its commit.
-// If to is empty, that is the previous release, or the last published one after an interrupted deploy.
-func Rollback(ctx context.Context, cfg Config, to string) error {
-	f, err := readFile(cfg.File)
-	if err != nil {
-		return err
-	}
-	return withFleet(ctx, cfg, f, noWait, func(_ context.Context, hosts *fleet) error {
-		for _, h := range hosts.down {
-			hosts.say("%s keeps its release, so repeat the rollback as soon as it is back.", h)
-		}
-		if err := hosts.checkNotRestoring(); err != nil {
-			return err
-		}
-		if !cfg.Drop {
-			if err := hosts.checkDrops(nil); err != nil {
-				return fmt.Errorf("%w\nNothing was changed", err)
-			}
-		}
-		return newReleases(hosts.deployed(), cfg).rollBack(to)
-	})
 }
 
 // inputs are the user's files. The checks complete env and store from what the hosts have.
@@ -202,8 +183,10 @@ func (d *deployment) check(ctx context.Context) (err error) {
 	if err := d.checkHosts(ctx); err != nil {
 		return err
 	}
-	if err := d.checkBucket(); err != nil {
-		return err
+	if len(d.fleet.down) == 0 {
+		if err := d.checkBucket(); err != nil {
+			return err
+		}
 	}
 	if d.store.former.host != nil && d.StoreChange == MoveStore {
 		if err := checkMove(d.fleet, d.store.former); err != nil {
@@ -224,8 +207,14 @@ func (d *deployment) checkHosts(ctx context.Context) error {
 	if err := d.fleet.checkNotRestoring(); err != nil {
 		return err
 	}
+	if err := d.fleet.each((*host).checkDisk); err != nil {
+		return err
+	}
 	if err := d.checkCommit(ctx); err != nil {
 		return err
+	}
+	if len(d.fleet.down) > 0 {
+		return d.checkPartial()
 	}
 	if err := d.chooseBucket(); err != nil {
 		return err

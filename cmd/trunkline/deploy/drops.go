@@ -29,8 +29,8 @@ func (f *fleet) checkDrops(others []string) error {
 func (f *fleet) droppedBackends(backends []admin.Backend) (dropped []string) {
 	for _, b := range backends {
 		_, err := time.Parse(releaseNameLayout, releaseOf(b.BackendName))
-		if err == nil && b.App == appID && b.NodeID != "" && !b.Draining && !f.isListed(b) {
-			dropped = append(dropped, fmt.Sprintf("the backend %q, whose host is not listed or not reachable", b.BackendName))
+		if err == nil && b.App == appID && b.NodeID != "" && !b.Draining && !f.listsNode(hostNodeOf(b)) {
+			dropped = append(dropped, fmt.Sprintf("the backend %q, whose host is not listed", b.BackendName))
 		}
 	}
 	return dropped

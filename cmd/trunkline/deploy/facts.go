@@ -20,6 +20,7 @@ type hostFacts struct {
 	interfaces   []netip.Addr
 	local        netip.Addr // the interface that has the address, or to which a NAT forwards it
 	listeners    []listener
+	fullDisk     string // the mount point of a file system that the game needs, if one is full
 	hasPackage   bool
 	config       nodeConfig
 	keyDigest    string     // of its cluster key file
@@ -72,6 +73,7 @@ func parseFacts(out string) map[string]string {
 func parseHostFacts(facts map[string]string, address netip.Addr) (h hostFacts, err error) {
 	word := func(name string) string { return strings.TrimSpace(facts[name]) }
 	h.architecture = word("architecture")
+	h.fullDisk = word("full-disk")
 	h.hasPackage = word("package") == "installed"
 	h.listeners = parseListeners(facts["listeners"])
 	for text := range strings.FieldsSeq(facts["addresses"]) {

@@ -10,6 +10,9 @@ import (
 // client port, which has TLS and is open in every firewall. NODE_URL stays one address, because older backends expect that.
 func (f *fleet) withFallback(h *host, env envFile) envFile {
 	// Each host's file derives from the reference host's. These lines always come last, or the next deploy would see a change.
+	if len(f.down) > 0 { // the list must keep those hosts
+		return h.withOwnFallback(env)
+	}
 	env = withoutFallback(env)
 	others := f.where(func(other *host) bool { return other != h && other.acceptsFallback() })
 	if !f.file.processes.hasCount() || len(others.hosts) == 0 || h.config.isExternal() { // an external node announces the others
@@ -28,6 +31,15 @@ func (f *fleet) withFallback(h *host, env envFile) envFile {
 	slices.Sort(near)
 	slices.Sort(far)
 	return env.with(variables{"BACKEND_FALLBACK_URL": "wss://" + f.file.domain, "BACKEND_FALLBACK_ADDRESSES": strings.Join(append(near, far...), ",")})
+}
+
+// withOwnFallback adds the fallback that the host already has.
+func (h *hostFacts) withOwnFallback(env envFile) envFile {
+	own := variables{}
+	for _, name := range []string{"BACKEND_FALLBACK_URL", "BACKEND_FALLBACK_ADDRESSES"} {
+		own[name] = h.env.get(name)
+	}
+	return withoutFallback(env).with(own)
 }
 
 func withoutFallback(env envFile) envFile {

@@ -21,7 +21,7 @@ type fleet struct {
 	// variables yet.
 	reference *host
 
-	down  []*host // the listed hosts that have no session
+	down  []*host // the listed hosts that the command skips
 	close func()  // ends all sessions
 }
 
@@ -41,13 +41,17 @@ func (f *fleet) inspect() error {
 	}
 	f.nameNodes()
 	f.chooseReference()
-	return nil
+	return f.identifyDown()
 }
 
+// chooseReference prefers a host that is not outdated, because one that went down during a deploy may have a serial that was reused.
 func (f *fleet) chooseReference() {
-	candidates := f.where(func(h *host) bool { return h.env != "" }).hosts
-	if len(candidates) > 0 {
-		f.reference = slices.MaxFunc(candidates, func(a, b *host) int { return cmp.Compare(a.serial, b.serial) })
+	candidates := f.where(func(h *host) bool { return h.env != "" })
+	if current := candidates.where(func(h *host) bool { return !f.isOutdated(h) }); len(current.hosts) > 0 {
+		candidates = current
+	}
+	if len(candidates.hosts) > 0 {
+		f.reference = slices.MaxFunc(candidates.hosts, func(a, b *host) int { return cmp.Compare(a.serial, b.serial) })
 	}
 }
 
@@ -118,10 +122,11 @@ func (f *fleet) withNode(id string) *host {
 	return f.first(func(h *host) bool { return h.nodeID == id })
 }
 
-// isListed reports whether a backend runs on one of the hosts. One that setup.sh's unit has started has no node in its name.
-func (f *fleet) isListed(b admin.Backend) bool {
-	return f.withNode(cmp.Or(nodeOf(b.BackendName), b.NodeID)) != nil
-}
+// runs reports whether a backend runs on one of the hosts.
+func (f *fleet) runs(b admin.Backend) bool { return f.withNode(hostNodeOf(b)) != nil }
+
+// hostNodeOf returns the node of a backend's host. One that setup.sh's unit has started has no node in its name.
+func hostNodeOf(b admin.Backend) string { return cmp.Or(nodeOf(b.BackendName), b.NodeID) }
 
 // deployed returns the hosts that can run a backend already.
 func (f *fleet) deployed() *fleet {

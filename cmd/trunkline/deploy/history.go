@@ -54,7 +54,7 @@ func ListReleases(ctx context.Context, t Target) ([]KeptRelease, error) {
 
 	hosts.chooseReference()
 	for _, h := range newReleases(hosts.deployed(), Config{}).lagging().hosts {
-		t.Warn(fmt.Sprintf("%s has missed the last deploy or rollback; repeat that command", h))
+		t.Warn(fmt.Sprintf("%s has missed the last deploy or rollback; run 'npm run rollback -- --to %s'", h, hosts.reference.live))
 	}
 	return hosts.history()
 }

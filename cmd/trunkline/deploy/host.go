@@ -16,7 +16,7 @@ type host struct {
 	hostFacts // zero until it is inspected
 
 	nodeID string // of its node, or for a blank host the one that the fleet has chosen
-	down   error  // why it has no session
+	down   error  // why the command skips it
 }
 
 func (h hostLine) String() string { return h.name }
@@ -61,6 +61,22 @@ func (h *host) learn(facts map[string]string) (err error) {
 		h.nodeID = strings.ToLower(strings.TrimSpace(facts["hostname"]))
 	}
 	return nil
+}
+
+func (h *host) checkDisk() error {
+	if h.fullDisk == "" {
+		return nil
+	}
+	return h.wrap(h.diskError())
+}
+
+func (h *hostFacts) diskError() error {
+	return fmt.Errorf("the disk at %s is full; free some space there", h.fullDisk)
+}
+
+func (h *host) refreshStatus() error {
+	h.status = nodeStatus{}
+	return h.query(&h.status, "status")
 }
 
 // canReach fails unless a TCP port of another machine responds in one of the given ways.

@@ -31,16 +31,16 @@ func withFleet(ctx context.Context, cfg Config, f *file, wait int, work func(con
 	}
 
 	switch {
-	case err != nil && ctx.Err() != nil:
+	case err != nil && ctx.Err() != nil, errors.Is(err, errDisconnected) && wasInterrupted(ctx):
 		return errors.New("interrupted; run the same command again to resume")
 	case errors.Is(err, errDisconnected):
-		return fmt.Errorf("%w\nRun the same command again when the host is reachable", err)
+		return fmt.Errorf("%w\nRun the same command again", err)
 	}
 	return err
 }
 
 func (f *fleet) begin(ctx context.Context, wait int) error {
-	if ctx.Err() != nil {
+	if len(f.down) > 0 && wasInterrupted(ctx) {
 		return errInterrupted
 	}
 	if err := f.skipDown(func(message string) { f.say("Warning: %s", message) }); err != nil {

@@ -210,8 +210,7 @@ func (n *nodes) awaitCluster(ctx context.Context, asked *host) error {
 	members := n.where(func(h *host) bool { return h.isMember })
 	return poll(ctx, clusterWait, func() error {
 		err := members.each(func(h *host) error {
-			h.status = nodeStatus{}
-			if err := h.query(&h.status, "status"); err != nil || h.status.Ready {
+			if err := h.refreshStatus(); err != nil || h.status.Ready {
 				return err
 			}
 			return h.wrap(errors.New("the node is not ready; run 'trunkline status' there"))
@@ -236,8 +235,7 @@ func (n *nodes) awaitCertificates(ctx context.Context) error {
 	n.say("Waiting for the certificates of %s", strings.Join(names, ", "))
 	return poll(ctx, certificateWait, func() error {
 		for _, h := range waiting.hosts {
-			h.status = nodeStatus{}
-			if err := h.query(&h.status, "status"); err != nil {
+			if err := h.refreshStatus(); err != nil {
 				return err
 			}
 			if missing := missingCertificates(h.status, names); len(missing) > 0 {

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"cmp"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,9 +16,10 @@ import (
 
 const (
 	releaseNameLayout = "20060102-150405"
-	rollbackFile      = "/opt/game/rollback"
 	// These are the seconds that a backend gets to connect. A deploy goes on without the live release, which may be hung.
 	startWait, liveWait = "45", "10"
+	// stopWait is the seconds that a backend gets to exit, as in game@.service.
+	stopWait = "45"
 )
 
 // releases makes one release live on all hosts. A release is live once a host has published it, which happens only after its rollout.
@@ -27,6 +27,7 @@ type releases struct {
 	*fleet
 	force        bool
 	rolloutFlags []string
+	stopWait     string
 	source       *host // has the live release; nil before the first
 	live         string
 	serial       int
@@ -35,60 +36,11 @@ type releases struct {
 }
 
 func newReleases(f *fleet, cfg Config) *releases {
-	r := &releases{fleet: f, force: cfg.Force, rolloutFlags: cfg.RolloutFlags}
+	r := &releases{fleet: f, force: cfg.Force, rolloutFlags: cfg.RolloutFlags, stopWait: stopWait}
 	if h := f.reference; h != nil && h.live != "" {
 		r.source, r.live, r.serial = h, h.live, h.serial
 	}
 	return r
-}
-
-func (r *releases) lagging() *fleet {
-	return r.where(func(h *host) bool { return r.source != nil && (h.live != r.live || h.serial != r.serial) })
-}
-
-// catchUp publishes the live release on the hosts that are new or have missed it. They also get the earlier releases, for a rollback.
-func (r *releases) catchUp() error {
-	return r.lagging().each(func(h *host) error {
-		r.say("%s: catching up with release %s", h, r.live)
-		var running []string
-		for _, kept := range r.source.releases {
-			if kept.isRunning {
-				running = append(running, kept.name)
-			}
-			if kept.isPending {
-				continue
-			}
-			if err := r.copyTo(h, kept); err != nil {
-				return err
-			}
-			if err := h.call("mark_reverted", kept.name, strconv.FormatBool(kept.isReverted)); err != nil {
-				return err
-			}
-		}
-
-		if err := h.call(append([]string{"publish", r.live, strconv.Itoa(r.serial)}, running...)...); err != nil {
-			return err
-		}
-		return h.inspect()
-	})
-}
-
-// copyTo gives a host one of the source's releases, unless it has that already.
-func (r *releases) copyTo(h *host, kept release) error {
-	if _, found := h.find(kept.name); found {
-		return nil
-	}
-	source, sourceErr := r.source.machine()
-	own, err := h.machine()
-	if err := errors.Join(sourceErr, err); err != nil {
-		return err
-	}
-	encoded, err := r.source.run("export_release", kept.name)
-	if err != nil {
-		return r.source.wrap(err)
-	}
-	archive, _ := base64.StdEncoding.DecodeString(encoded) // tar rejects a corrupt archive
-	return h.install(kept.name, build{archive: archive, digest: kept.digest}, "", r.file.processes.adapt(source.layouts[kept.name], own))
 }
 
 func (h *host) install(name string, b build, state string, l layout) error {
@@ -148,73 +100,17 @@ func (r *releases) nextName(now time.Time) string {
 	return name
 }
 
-func (r *releases) rollBack(to string) error {
-	if r.source == nil {
-		return errors.New("the hosts have no release yet")
-	}
-	kept, err := r.history()
-	if err != nil {
-		return err
-	}
-	var target KeptRelease
-	if to != "" {
-		if target, err = kept.find(to); err != nil {
-			return fmt.Errorf("%w\nNothing was changed", err)
-		}
-	}
-	wasMissed := r.hasMissedRollback()
-	if err := r.catchUp(); err != nil {
-		return err
-	}
-
-	if to == "" {
-		// A rollback that was interrupted after it published, or that skipped a host, must not go back a second time.
-		if wasMissed || r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
-			return r.switchTo(r.live)
-		}
-		earlier := kept.where(func(k KeptRelease) bool { return k.Name < r.live && !k.Pending && !k.Reverted })
-		if len(earlier) == 0 {
-			return errors.New("there is no earlier release")
-		}
-		target = earlier[0]
-	}
-	return r.returnTo(target)
-}
-
-func (r *releases) returnTo(target KeptRelease) error {
-	if !target.Live {
-		r.say("Rolling back to release %s", target)
-		original, _ := r.source.find(target.Name)
-		err := r.each(func(h *host) error {
-			if err := r.copyTo(h, original); err != nil { // a host that was once down may have kept other releases
-				return err
-			}
-			return h.call("write_file", rollbackFile, "644", target.Name)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return r.switchTo(target.Name)
-}
-
-// hasMissedRollback reports whether a host has missed a publication although its release is not older than the live one.
-func (r *releases) hasMissedRollback() bool {
-	return r.lagging().first(func(h *host) bool { return h.live >= r.live }) != nil
-}
-
-func (r *releases) hasUnfinishedRelease() bool {
-	return r.first(func(h *host) bool {
-		return slices.ContainsFunc(h.releases, func(other release) bool { return other.isPending })
-	}) != nil
-}
-
 // switchTo starts a release's backends, hands all rooms to them in one rollout, and publishes the release.
 func (r *releases) switchTo(name string) error {
+	// From here on, a host that was skipped cannot bring its release back.
+	if err := r.recordCurrent(); err != nil {
+		return err
+	}
+
 	var drained string
 	if r.live != "" && name != r.live {
 		// The live release serves during the rollout and after a failure. If it cannot start, the new one may be its fix.
-		_ = r.each(func(h *host) error { return h.call("start_backend", r.live, h.nodeID, liveWait) })
+		_ = r.each(func(h *host) error { return h.call("resume_release", r.live, h.nodeID, liveWait) })
 		// A cluster that is too old for that drains the backends as soon as they have connected.
 		if !r.force && r.prepare(name) != nil {
 			drained = "drained"
@@ -225,7 +121,7 @@ func (r *releases) switchTo(name string) error {
 	if err := r.each(func(h *host) error { return h.call("start_backend", name, h.nodeID, startWait, drained) }); err != nil {
 		return r.abandon(name, err)
 	}
-	keep, err := r.handOver(name, true)
+	keep, err := r.handOver(name)
 	if err != nil {
 		return err
 	}
@@ -234,15 +130,33 @@ func (r *releases) switchTo(name string) error {
 		r.serial++
 		r.say("Publishing the web client, and stopping the old backends")
 	}
-	if err := r.each(func(h *host) error {
-		return h.call(append([]string{"publish", name, strconv.Itoa(r.serial)}, keep...)...)
-	}); err != nil {
+	if err := r.publish(name, keep); err != nil {
 		return err
 	}
 	// An error would invite a second rollback, whereas a file that remains only makes the next one do nothing.
 	_ = r.each(func(h *host) error { return h.call("rm", "-f", rollbackFile) })
 	r.say("Release %s is live", name)
+	r.reportSkipped(name)
 	return nil
+}
+
+// publish makes a release live on all hosts. One that fails to is outdated from then on, like a host that was skipped.
+func (r *releases) publish(name string, keep []string) error {
+	errs := make([]error, len(r.hosts))
+	err := r.each(func(h *host) error {
+		i := slices.Index(r.hosts, h)
+		errs[i] = r.publishOn(h, name, keep)
+		return errs[i]
+	})
+	published := r.where(func(h *host) bool { return errs[slices.Index(r.hosts, h)] == nil })
+	if err != nil && len(published.hosts) > 0 && len(r.currentNodes()) > 0 {
+		return errors.Join(err, published.recordCurrent())
+	}
+	return err
+}
+
+func (r *releases) publishOn(h *host, name string, keep []string) error {
+	return h.call(append([]string{"publish", name, strconv.Itoa(r.serial), r.stopWait}, keep...)...)
 }
 
 // prepare keeps rooms off a release's backends until their rollout, or with --standby keeps them on standby through restarts. The
@@ -261,7 +175,7 @@ func (r *releases) prepare(name string, flags ...string) error {
 		command = append(command, machines[h].layouts[name].backendNames(name, h.nodeID)...)
 	}
 	for _, b := range others {
-		if b.Standby && releaseOf(b.BackendName) != r.live && r.isListed(b) {
+		if b.Standby && releaseOf(b.BackendName) != r.live && r.runs(b) {
 			command = append(command, b.BackendName)
 		}
 	}
@@ -270,7 +184,7 @@ func (r *releases) prepare(name string, flags ...string) error {
 }
 
 // handOver gives all rooms to a release's backends. It returns the releases that rooms still need for their version.
-func (r *releases) handOver(name string, mayRetry bool) (keep []string, err error) {
+func (r *releases) handOver(name string) (keep []string, err error) {
 	own, others, err := r.backendsOf(name)
 	if err != nil {
 		return nil, err
@@ -280,7 +194,13 @@ func (r *releases) handOver(name string, mayRetry bool) (keep []string, err erro
 	}
 	isInUse := func(b admin.Backend) bool { return !b.Draining || b.Rooms > 0 || b.Standby } // a standby may be needed for stored rooms
 	if r.force || name == r.live && !slices.ContainsFunc(others, isInUse) {
-		return nil, r.open(own)
+		if err := r.open(own); err != nil {
+			return nil, err
+		}
+		if len(r.down) > 0 { // a host may be unreachable only over SSH
+			drainOtherHosts(r.fleet)
+		}
+		return nil, nil
 	}
 
 	r.say("Rolling out release %s", name)
@@ -297,11 +217,6 @@ func (r *releases) handOver(name string, mayRetry bool) (keep []string, err erro
 	var report rollout.Report
 	_ = json.Unmarshal([]byte(text), &report) // a rollout that rejects its flags has no report
 	if status != "0" {
-		// A rollout refuses to begin if an old backend ends just then, as a hung one does.
-		hasNotBegun := status == "1" && report.Undone == nil
-		if _, left, err := r.backendsOf(name); err == nil && mayRetry && len(left) < len(others) && hasNotBegun {
-			return r.handOver(name, false)
-		}
 		return nil, r.fail(name, report, status == "1" || status == "2")
 	}
 	for _, left := range report.Left {
@@ -337,7 +252,7 @@ func (r *releases) backendsOf(name string) (own, others []admin.Backend, err err
 	var list admin.BackendList
 	err = r.hosts[0].query(&list, "backends", "--app", appID)
 	for _, b := range list.Backends {
-		if releaseOf(b.BackendName) == name && r.isListed(b) {
+		if releaseOf(b.BackendName) == name && r.runs(b) {
 			own = append(own, b)
 		} else {
 			others = append(others, b)
@@ -396,9 +311,9 @@ func (r *releases) abandon(name string, cause error) error {
 	err := r.each(func(h *host) error {
 		switch before, found := h.find(name); {
 		case !found:
-			return h.call("remove_release", name)
+			return h.call("remove_release", name, r.stopWait)
 		case !before.isRunning:
-			return h.call("stop_backend", name)
+			return h.call("stop_backend", name, r.stopWait)
 		}
 		return nil
 	})

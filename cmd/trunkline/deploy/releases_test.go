@@ -42,7 +42,7 @@ func TestBackendIsListedByTheHostThatRunsIt(t *testing.T) {
 		{BackendName: "20270101-000000-eu-fra-1", NodeID: "syd-1"}: false,
 		{BackendName: "20270101-000000", NodeID: "fra-1"}:          true,
 	} {
-		if fleetOf(h).isListed(b) != want {
+		if fleetOf(h).runs(b) != want {
 			t.Errorf("%s at %s: want %v", b.BackendName, b.NodeID, want)
 		}
 	}
@@ -95,7 +95,7 @@ func TestReleaseThatGetsNoRoomIsNotPublished(t *testing.T) {
 			session.backends = append(session.backends, admin.Backend{ID: 6, BackendName: live + "-fra-1"})
 		}
 		h := hostAt("192.0.2.1", "")
-		h.nodeID, h.live = "fra-1", live
+		h.nodeID, h.status.NodeID, h.live = "fra-1", "fra-1", live
 		h.shell = &shell{in: session, out: bufio.NewReader(&session.responses), mark: "mark"}
 		f := fleetOf(h)
 		f.reference, f.say = h, t.Logf

@@ -68,6 +68,22 @@ func (s *store) choose(f *fleet, change StoreChange) error {
 	return nil
 }
 
+// keep takes the place of choose if nothing may be set up. It reports whether the user still wants the database that the hosts use.
+func (s *store) keep(f *fleet) (bool, error) {
+	recorded, _, err := recordedStore(f.reference)
+	if err != nil {
+		return false, err
+	}
+	if s.database != nil {
+		return s.hasRoomsOf(recorded), nil
+	}
+	if !recorded.isOwn() {
+		return false, nil
+	}
+	s.database = recordedDatabase(f, recorded)
+	return true, nil
+}
+
 // checkShellURL keeps a second game, such as staging or a drill, from getting the DATABASE_URL that the shell has for production.
 func (s *store) checkShellURL(f *fleet) error {
 	if !s.isURLFromShell || filepath.Base(s.envPath) == "deploy.env" {
@@ -159,18 +175,13 @@ If the new location already has them, run:
 
 func (s *store) provide(f *fleet, change StoreChange, poolSize int) error {
 	if s.usesOwnDatabase() {
-		drainUnlisted(f)
+		drainOtherHosts(f)
 		if err := s.setUpDatabase(f, poolSize); err != nil {
 			return err
 		}
 	}
-	if s.database.certificate != "" {
-		err := f.each(func(h *host) error {
-			return h.call("write_file", s.database.certificatePath(), "644", s.database.certificate)
-		})
-		if err != nil {
-			return err
-		}
+	if err := s.database.installCertificate(f); err != nil {
+		return err
 	}
 	if s.former.host != nil && change == MoveStore {
 		return moveStore(f, s.former, s.database)
@@ -199,13 +210,13 @@ func (s *store) setUpDatabase(f *fleet, poolSize int) (err error) {
 	return f.each(s.database.checkReachable)
 }
 
-// drainUnlisted moves the rooms off the backends that are about to lose the database. If that fails, the rooms leave when their commits do.
-func drainUnlisted(f *fleet) {
+// drainOtherHosts moves the rooms off the backends of hosts that are unlisted or skipped. If that fails, a rollout or a failed commit does.
+func drainOtherHosts(f *fleet) {
 	var list admin.BackendList
 	_ = f.hosts[0].query(&list, "backends")
 	for _, b := range list.Backends {
-		if b.App == appID && !f.isListed(b) && (!b.Draining || b.Standby) {
-			f.say("Draining backend %q, whose host is not listed", b.BackendName)
+		if b.App == appID && !f.runs(b) && (!b.Draining || b.Standby) {
+			f.say("Draining backend %q, whose host is not part of this deploy", b.BackendName)
 			_ = f.hosts[0].call("trunkline", "drain", "--kind", "backend", "--app", appID, b.BackendName)
 		}
 	}

@@ -181,17 +181,19 @@ func (e envFile) namesMissingFrom(other envFile) []string {
 	return slices.DeleteFunc(e.names(), func(name string) bool { return slices.Contains(kept, name) })
 }
 
-// reportChanges names the variables that differ, without their values.
-func reportChanges(say progress, before, after envFile) {
+func changedNames(before, after envFile) []string {
 	names := slices.Concat(before.names(), after.names())
 	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		old, value := before.get(name), after.get(name)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return before.get(name) == after.get(name) })
+}
+
+// reportChanges names the variables that differ, without their values.
+func reportChanges(say progress, before, after envFile) {
+	for _, name := range changedNames(before, after) {
 		switch {
-		case old == value:
-		case old == "":
+		case before.get(name) == "":
 			say("Adding the variable %s", name)
-		case value == "":
+		case after.get(name) == "":
 			say("Removing the variable %s", name)
 		default:
 			say("Changing the variable %s", name)

@@ -31,6 +31,7 @@ describe_host() {
   fact hostname hostname
   fact addresses hostname -I
   fact route ip -oneline route get "$1"
+  fact full-disk full_disk /opt/game /etc /var/lib/trunkline
   fact listeners ss -Hlntup
   fact package dpkg-query --show --showformat '${db:Status-Status}' trunkline
   fact config cat /etc/trunkline/trunkline.yaml

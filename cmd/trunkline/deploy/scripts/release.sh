@@ -96,13 +96,31 @@ restarts_of() { systemctl show --value -p NRestarts "game@$1"; }
 
 enable_backend() { for_services "$1" systemctl enable --quiet; }
 
+# resume_release RELEASE NODE SECONDS is like start_backend, but does not wait for backends that were started before, which may be hung.
+resume_release() {
+  if [[ $(systemctl is-active "game@$1") == activ* ]]; then for_services "$1" systemctl start --no-block; else start_backend "$@"; fi
+}
+
+# stop_services SECONDS SERVICE... kills those that have not exited by then.
+stop_services() {
+  timeout "$1" systemctl stop "${@:2}" && return
+  systemctl kill --signal KILL "${@:2}" 2>/dev/null || true # some have exited
+  systemctl stop "${@:2}"
+}
+
+# stop_backends SECONDS stops those of all releases until the next reboot.
+stop_backends() { stop_services "$1" 'game@*'; }
+
+# stop_backend RELEASE [SECONDS]
 stop_backend() {
-  for_services "$1" systemctl disable --quiet --now
+  for_services "$1" systemctl disable --quiet --no-reload
+  for_services "$1" stop_services "${2:-45}"
   for_services "$1" systemctl reset-failed 2>/dev/null || true
 }
 
+# remove_release RELEASE [SECONDS]
 remove_release() {
-  stop_backend "$1"
+  stop_backend "$@"
   rm -rf "${releases:?}/$1" "/etc/game/$1.env"
   remove_drop_ins "$1"
 }
@@ -124,8 +142,8 @@ mark_reverted() {
   if [ "$2" = true ]; then touch "$releases/$1/reverted"; else rm -f "$releases/$1/reverted"; fi
 }
 
-# publish RELEASE SERIAL KEEP... serves the release's web client, adopts its variables, and stops the backends of other releases except
-# those in KEEP. It keeps the four releases before it, and up to four reverted ones that are newer than the oldest of those.
+# publish RELEASE SERIAL SECONDS KEEP... serves the release's web client, adopts its variables, and stops the backends of other releases except
+# those in KEEP within SECONDS. It keeps the four releases before it, and up to four reverted ones that are newer than the oldest of those.
 publish() {
   new=$1
   cd $releases || exit
@@ -145,16 +163,19 @@ publish() {
   earlier=0 reverted=0
   for old in $(printf '%s\n' [0-9]* | sort -r); do
     [[ ! $old > $new ]] || mark_reverted "$old" true
-    if [[ " $new ${*:3} " == *" $old "* ]]; then continue; fi
+    if [[ " $new ${*:4} " == *" $old "* ]]; then continue; fi
     if [ -e "$old/pending" ] || ((earlier == 4)); then
-      remove_release "$old"
+      remove_release "$old" "$3"
     elif [ ! -e "$old/reverted" ]; then
       earlier=$((earlier + 1))
-      stop_backend "$old"
+      stop_backend "$old" "$3"
     elif ((++reverted > 4)); then
-      remove_release "$old"
+      remove_release "$old" "$3"
     else
-      stop_backend "$old"
+      stop_backend "$old" "$3"
     fi
   done
+  systemctl daemon-reload # so that it forgets the disabled services
+  # A rollback frees this space if the disk is full.
+  is_full /opt/game || fallocate --length 8M /opt/game/reserve 2>/dev/null || true
 }

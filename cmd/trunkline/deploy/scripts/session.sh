@@ -26,6 +26,27 @@ is_full() {
   ((blocks * size < 16 << 20 || (limit > 0 && inodes < 100)))
 }
 
+# full_disk DIRECTORY... prints the mount point of the first one that is full, and fails if none is.
+full_disk() {
+  local directory
+  for directory; do
+    if is_full "$directory"; then
+      stat --format %m "$directory"
+      return
+    fi
+  done
+  return 1
+}
+
+# Adds the likely cause to a failed step's own messages, which may not name it.
+report_full_disk() {
+  local mount
+  if mount=$(full_disk /opt/game /etc /var/lib/trunkline "$scratch" "$work"); then echo "the disk at $mount is full; free some space there"; fi
+}
+
+# receive NAME SIZE saves a file from standard input. It reads all of it even if it cannot be written, so that the session can go on.
+receive() { head -c "$2" | { cat >"$work/$1" || { cat >/dev/null; false; }; } 2>&1; }
+
 # Prints a new temporary directory. /run is in memory, so it is small, but has space when the disk is full.
 make_work_directory() {
   { ! is_full "$scratch" && mktemp -d "$scratch/game-deploy.XXXXXX" 2>/dev/null; } || mktemp -d /run/game-deploy.XXXXXX
@@ -49,6 +70,7 @@ serve() {
   umask 022
   trap '' HUP PIPE # a step must not stop halfway
   work=$(make_work_directory) && cd / && exec 9>/run/game-deploy.lock || exit
+  TMPDIR=$work # for Bash's long here-strings
   trap 'rm -rf "$work"' EXIT
 
   while read -r -t "$2" -a words; do
@@ -59,12 +81,13 @@ serve() {
       request+=("${word#=}")
     done
 
-    if [ "${request[0]}" = receive ]; then # NAME SIZE, and then the file's bytes
-      head -c "${request[2]}" >"$work/${request[1]}" || exit
-      result='' status=0
+    if [ "${request[0]}" = receive ]; then
+      receive "${request[@]:1}"
+      status=$? result=''
     else
       { result=$(set -eu -o pipefail; "${request[@]}" 2>&3 </dev/null); status=$?; } 3>&1
     fi
+    ((status == 0)) || report_full_disk
     printf '\n%s %d %d\n%s' "$1" "$status" ${#result} "$result" || exit
   done
   exit

@@ -1,0 +1,90 @@
+package deploy
+
+import (
+	"fmt"
+	"slices"
+)
+
+// While a host is down, a deploy only releases the game on the others. It sets nothing up, because a restart of a node or a change to the
+// database could cost the remaining quorum, and the settings that it derives from the hosts would leave out the one that is down.
+
+// checkPartial replaces the checks of the setup. It fails if the file or the flags ask for more than a release.
+func (d *deployment) checkPartial() error {
+	f := d.fleet
+	if err := f.checkHasLiveRelease(); err != nil {
+		return err
+	}
+	work, err := d.findSetup()
+	if err != nil {
+		return err
+	}
+	if work != "" {
+		return fmt.Errorf("%w\nA deploy cannot skip a host while it %s. If a host is lost permanently, remove its line", f.requireAll(), work)
+	}
+
+	if !d.Drop {
+		if err := f.checkDrops(nil); err != nil {
+			return err
+		}
+	}
+	if err := f.each(d.store.database.checkReachable); err != nil {
+		return fmt.Errorf("check the database: %w", err)
+	}
+	f.say("While a host is down, the settings of the nodes, the database and the backups stay as they are.")
+	return d.env.findSecret(f)
+}
+
+// findSetup describes the first work that needs every host, if there is any.
+func (d *deployment) findSetup() (work string, err error) {
+	f := d.fleet
+	if h := f.first(func(h *host) bool { return !h.isMember || !h.hasGame() }); h != nil {
+		return "sets up " + h.String(), nil
+	}
+	if f.first(func(h *host) bool { return h.status.Ready }) == nil {
+		return "finds no node that is ready, as when the cluster has no quorum", nil
+	}
+	if i := slices.IndexFunc(f.down, func(h *host) bool { return h.nodeID == "" }); i >= 0 {
+		return "sets up " + f.down[i].String(), nil
+	}
+	if d.Upgrade {
+		return "upgrades the nodes", nil
+	}
+	if len(f.currentNodes()) == 0 {
+		return "cannot keep that host from serving its old release, which needs one deploy with --upgrade to all hosts", nil
+	}
+
+	role := nodeRole{file: f.file, names: f.file.certificateNames(), isClustered: true}
+	if h := f.first(func(h *host) bool { return !h.config.isCurrent(role.settingsFor(h)) }); h != nil {
+		return "restarts node " + h.nodeID + " with new settings", nil
+	}
+	if isKept, err := d.store.keep(f); err != nil || !isKept {
+		return "changes the store", err
+	}
+	return "", nil
+}
+
+func (d *deployment) applyPartial() error {
+	f := d.fleet
+	if err := d.prepare(); err != nil {
+		return err
+	}
+	if err := f.each(func(h *host) error { return h.call("await_node") }); err != nil {
+		return err
+	}
+	if err := f.each((*host).refreshStatus); err != nil {
+		return err
+	}
+	if err := d.store.database.installCertificate(f); err != nil {
+		return err
+	}
+	wanted, err := d.env.provide(f, d.store.database)
+	if err != nil {
+		return err
+	}
+	reportChanges(f.say, f.reference.env, wanted[f.reference])
+	if err := d.releases.release(d.build, wanted); err != nil {
+		return err
+	}
+	f.say("Play at https://%s", f.file.domain)
+	return nil
+}
