@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 const (
@@ -13,6 +15,8 @@ const (
 	followInterval = time.Second
 	// settleTime is how long Follow holds an entry, so that its further lines and the earlier entries of other hosts can arrive.
 	settleTime = followInterval * 3 / 2
+	// redialInterval is slow enough for the rate limit that ufw puts on SSH.
+	redialInterval = 10 * time.Second
 )
 
 // LogQuery selects log entries.
@@ -30,6 +34,8 @@ type logReader interface {
 	older() (lines []LogEntry, reached time.Time, err error)
 	// newer returns what was written since the first call of older, or the last call of newer.
 	newer() ([]LogEntry, error)
+	// reconnect replaces a session that has failed with errDisconnected.
+	reconnect(context.Context) error
 }
 
 // Logs are the logs of the reachable hosts.
@@ -49,9 +55,10 @@ func WithLogs(ctx context.Context, t Target, q LogQuery, use func(*Logs) error) 
 
 	logs := &Logs{query: q, warn: t.Warn}
 	for _, h := range found.hosts {
-		logs.readers = append(logs.readers, newJournal(h, q))
+		session := newLogSession(h)
+		logs.readers = append(logs.readers, newJournal(session, q))
 		if slices.Contains(q.Sources, "database") {
-			logs.readers = append(logs.readers, &postgresLog{host: h})
+			logs.readers = append(logs.readers, &postgresLog{logSession: session})
 		}
 	}
 	return use(logs)
@@ -149,21 +156,31 @@ func (l *Logs) Follow(ctx context.Context, show func([]LogEntry) error) error {
 				line.arrived = time.Now()
 				pending = append(pending, line)
 			}
-			if p.err != nil {
+			if p.warning != "" {
+				l.warn(p.warning)
+			}
+			if p.isLast {
 				working--
-				l.warn("no longer following " + p.err.Error() + "; run the command again when the host is back")
 			}
 		}
 	}
-	return errors.Join(release(time.Now()), errors.New("no host is left to follow; run the command again when one is reachable"))
+	return errors.Join(release(time.Now()), errors.New("no host is left to follow"))
 }
 
 type logPoll struct {
-	lines []LogEntry
-	err   error
+	lines   []LogEntry
+	warning string
+	isLast  bool
 }
 
+// keepPolling sends a log's new lines to polls, until ctx ends or it fails in a way that a new connection does not fix.
 func keepPolling(ctx context.Context, r logReader, polls chan<- logPoll) {
+	send := func(p logPoll) {
+		select {
+		case polls <- p:
+		case <-ctx.Done():
+		}
+	}
 	ticker := time.NewTicker(followInterval)
 	defer ticker.Stop()
 	for {
@@ -171,18 +188,29 @@ func keepPolling(ctx context.Context, r logReader, polls chan<- logPoll) {
 		if err != nil && wasInterrupted(ctx) {
 			return
 		}
-		select {
-		case polls <- logPoll{lines, err}:
-		case <-ctx.Done():
-			return
+		send(logPoll{lines: lines})
+		if errors.Is(err, errDisconnected) {
+			send(logPoll{warning: "reconnecting to " + err.Error()})
+			err = redial(ctx, r)
 		}
 		if err != nil {
+			if ctx.Err() == nil {
+				send(logPoll{warning: "no longer following " + err.Error(), isLast: true})
+			}
 			return
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, ticker.C) {
 			return
+		}
+	}
+}
+
+// redial tries until the host is back, unless it needs a prompt.
+func redial(ctx context.Context, r logReader) error {
+	for {
+		err := r.reconnect(ctx)
+		if !errors.Is(err, errDisconnected) || needsPrompt(err) || !chans.Sleep(ctx, redialInterval) {
+			return err
 		}
 	}
 }

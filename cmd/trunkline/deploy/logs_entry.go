@@ -22,6 +22,7 @@ type LogEntry struct {
 	Text    string    `json:"text"`
 
 	process string
+	isGap   bool // it reports dropped lines, any of which might have matched a query
 	arrived time.Time
 }
 
@@ -59,6 +60,9 @@ func (q LogQuery) covers(t time.Time) bool {
 }
 
 func (q LogQuery) matches(e LogEntry) bool {
+	if e.isGap {
+		return true
+	}
 	return strings.Contains(strings.ToLower(e.Text), strings.ToLower(q.Text)) && (q.Room == "" || mentionsRoom(e.Text, q.Room))
 }
 

@@ -13,6 +13,9 @@ import (
 // journalPage is how many lines one request for older lines returns.
 const journalPage = 2000
 
+// droppedLinesID is the MESSAGE_ID of journald's notice that a service has logged too fast, and has lost lines.
+const droppedLinesID = "a596d6fe7bfa4994828e72309e95d61e"
+
 // logSources has each source's units, and the journal matches that find their output.
 //
 // The option --unit would expand a pattern to every release in the journal, and fail if there is none. The backends share a slice instead.
@@ -29,7 +32,7 @@ var logSources = map[string]struct{ units, matches []string }{
 
 // journal is a logReader for a host's systemd journal.
 type journal struct {
-	host           *host
+	*logSession
 	sources        []string
 	until          time.Time
 	oldest, newest string // the cursors of what it has read
@@ -43,6 +46,8 @@ type journalRecord struct {
 	Process journalText `json:"_PID"`
 	Unit    journalText `json:"_SYSTEMD_UNIT"`
 	About   journalText `json:"UNIT"` // in systemd's own messages
+	ID      journalText `json:"MESSAGE_ID"`
+	Object  journalText `json:"OBJECT_SYSTEMD_UNIT"` // in journald's
 }
 
 // journalText is a field's value: a string, an array of bytes if it is not printable, or an array of those if the field is repeated.
@@ -61,8 +66,8 @@ func (t *journalText) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-func newJournal(h *host, q LogQuery) *journal {
-	return &journal{host: h, sources: q.Sources, until: q.To}
+func newJournal(s *logSession, q LogQuery) *journal {
+	return &journal{logSession: s, sources: q.Sources, until: q.To}
 }
 
 func (j *journal) older() (lines []LogEntry, reached time.Time, err error) {
@@ -94,20 +99,21 @@ func (j *journal) read(cursor string, options ...string) (records []journalRecor
 		options = append(options, "--cursor="+cursor)
 	}
 	options = append(options, "_PID=1") // systemd reports starts, crashes and kills
+	options = append(options, "+", "MESSAGE_ID="+droppedLinesID)
 	for _, source := range j.sources {
 		for _, match := range logSources[source].matches {
 			options = append(options, "+", match)
 		}
 	}
-	out, err := j.host.run(append([]string{"read_journal"}, options...)...)
+	out, err := j.run(append([]string{"read_journal"}, options...)...)
 	if err != nil {
-		return nil, j.host.wrap(err)
+		return nil, err
 	}
 
 	for line := range strings.Lines(out) {
 		var r journalRecord
 		if err := json.Unmarshal([]byte(line), &r); err != nil {
-			return nil, j.host.wrap(fmt.Errorf("read the journal: %w", err))
+			return nil, j.wrap(fmt.Errorf("read the journal: %w", err))
 		}
 		if r.Cursor != cursor {
 			records = append(records, r)
@@ -122,6 +128,8 @@ func (j *journal) entries(records []journalRecord) (lines []LogEntry) {
 		unit := r.Unit
 		if r.Process == "1" {
 			unit = r.About
+		} else if r.ID == droppedLinesID {
+			unit = r.Object
 		}
 		service := strings.TrimSuffix(string(unit), ".service")
 		isService := func(pattern string) bool {
@@ -130,7 +138,8 @@ func (j *journal) entries(records []journalRecord) (lines []LogEntry) {
 		}
 		if i := slices.IndexFunc(j.sources, func(s string) bool { return slices.ContainsFunc(logSources[s].units, isService) }); i >= 0 {
 			lines = append(lines, LogEntry{
-				Time: time.UnixMicro(r.Micros), Host: j.host.nodeID, Source: j.sources[i], Service: service, Text: string(r.Message), process: string(r.Process),
+				Time: time.UnixMicro(r.Micros), Host: j.nodeID, Source: j.sources[i], Service: service, Text: string(r.Message),
+				process: string(r.Process), isGap: r.ID == droppedLinesID,
 			})
 		}
 	}

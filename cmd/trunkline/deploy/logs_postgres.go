@@ -15,7 +15,7 @@ var postgresPrefix = regexp.MustCompile(`^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d
 
 // postgresLog is a logReader for the log file of a default database without Patroni.
 type postgresLog struct {
-	host   *host
+	*logSession
 	offset int
 	latest time.Time // which a line without a time gets
 }
@@ -28,9 +28,9 @@ func (p *postgresLog) older() ([]LogEntry, time.Time, error) {
 func (p *postgresLog) newer() ([]LogEntry, error) { return p.read(strconv.Itoa(p.offset)) }
 
 func (p *postgresLog) read(offset ...string) ([]LogEntry, error) {
-	out, err := p.host.run(append([]string{"read_postgres_log", strconv.Itoa(postgresLogBytes)}, offset...)...)
+	out, err := p.run(append([]string{"read_postgres_log", strconv.Itoa(postgresLogBytes)}, offset...)...)
 	if err != nil {
-		return nil, p.host.wrap(err)
+		return nil, err
 	}
 	return p.parse(parseFacts(out)), nil
 }
@@ -49,7 +49,7 @@ func (p *postgresLog) parse(facts map[string]string) (lines []LogEntry) {
 				p.latest, line = t, line[len(found[0]):]
 			}
 		}
-		lines = append(lines, LogEntry{Time: p.latest, Host: p.host.nodeID, Source: "database", Service: "postgresql", Text: strings.TrimSuffix(line, "\n")})
+		lines = append(lines, LogEntry{Time: p.latest, Host: p.nodeID, Source: "database", Service: "postgresql", Text: strings.TrimSuffix(line, "\n")})
 	}
 	return lines
 }

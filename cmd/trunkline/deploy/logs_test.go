@@ -38,6 +38,8 @@ type fakeLog struct {
 	err          error         // once the lines are used up
 }
 
+func (*fakeLog) reconnect(context.Context) error { return nil }
+
 func (f *fakeLog) older() ([]LogEntry, time.Time, error) {
 	if len(f.past) == 0 {
 		return nil, time.Time{}, f.err
@@ -134,7 +136,7 @@ func TestLogsGoOnWithoutALostHost(t *testing.T) {
 		if want := []string{"first error", "second error", "Error: split\n    at a poll", "last error"}; !slices.Equal(got, want) {
 			t.Errorf("got %q", got)
 		}
-		if want := []string{"the logs are incomplete: gru", "no longer following syd; run the command again when the host is back"}; !slices.Equal(warnings, want) {
+		if want := []string{"the logs are incomplete: gru", "no longer following syd"}; !slices.Equal(warnings, want) {
 			t.Errorf("got the warnings %q", warnings)
 		}
 
@@ -149,15 +151,24 @@ func TestLogsGoOnWithoutALostHost(t *testing.T) {
 	})
 }
 
-func TestFollowingFailsOnceEveryConnectionHasDropped(t *testing.T) {
-	target, warnings := fakeTarget(t, "", "ready1", "ready2")
-	t.Setenv("MORE_OVERRIDES", `journalctl() { [[ $* == *--reverse* ]] || kill $$; }`) // the first poll ends the session
+func TestFollowingResumesAfterADroppedConnection(t *testing.T) {
+	target, warnings := fakeTarget(t, "", "ready")
+	// The first poll ends the session, and a later one reports its cursor.
+	t.Setenv("MORE_OVERRIDES", `journalctl() {
+		if [[ $* == *--reverse* ]]; then cursor=past; elif mkdir "$scratch/dropped" 2>/dev/null; then kill $$; return; else cursor=next; fi
+		[[ $cursor == next && $* != *--cursor=past* ]] ||
+			echo '{"__CURSOR":"'$cursor'","__REALTIME_TIMESTAMP":"5","_SYSTEMD_UNIT":"trunkline.service","MESSAGE":"'$cursor'"}'; }`)
 	err := WithLogs(t.Context(), target, LogQuery{Sources: []string{"node"}, Limit: 1}, func(logs *Logs) error {
 		_, _, err := logs.Past(t.Context())
 		testenv.Check(t, err)
-		return logs.Follow(t.Context(), func([]LogEntry) error { return nil })
+		return logs.Follow(t.Context(), func(entries []LogEntry) error {
+			if len(entries) == 0 {
+				return nil
+			}
+			return fmt.Errorf("showed %q", textsOf(entries))
+		})
 	})
-	if !strings.Contains(fmt.Sprint(err), "no host is left") || strings.Count(strings.Join(*warnings, ""), "the SSH connection failed") != 2 {
+	if fmt.Sprint(err) != `showed ["next"]` || len(*warnings) != 1 || !strings.HasPrefix((*warnings)[0], "reconnecting to ready") {
 		t.Errorf("got %v and the warnings %q", err, *warnings)
 	}
 }
@@ -190,20 +201,26 @@ func TestJournalKeepsOnlyTheGamesUnits(t *testing.T) {
 		'"_PID":"8","_SYSTEMD_UNIT":"trunkline.service","MESSAGE":["one",[116]]' \
 		'"_PID":"1","_SYSTEMD_UNIT":"init.scope","UNIT":"game@1.service","MESSAGE":"killed"' \
 		'"_PID":"1","_SYSTEMD_UNIT":"init.scope","UNIT":"game-backup.service","MESSAGE":"another source"' \
+		'"_PID":"3","MESSAGE_ID":"'`+droppedLinesID+`'","OBJECT_SYSTEMD_UNIT":"game@1.service","MESSAGE":"Suppressed 9"' \
+		'"_PID":"3","MESSAGE_ID":"'`+droppedLinesID+`'","OBJECT_SYSTEMD_UNIT":"blog.service","MESSAGE":"Suppressed 5"' \
 		'"_PID":"9","_SYSTEMD_UNIT":"blog.service","UNIT":"game@1.service","MESSAGE":"another service"'; }`)
-	lines, err := newJournal(h, LogQuery{Sources: []string{"backend", "node"}}).newer()
+	lines, err := newJournal(newLogSession(h), LogQuery{Sources: []string{"backend", "node"}}).newer()
 	var got []string
 	for _, e := range lines {
 		got = append(got, fmt.Sprint(e.Time.UnixMicro(), " ", e.Source, " ", e.Service, " ", e.Text))
 	}
-	if want := []string{"5 backend game@1.2 \x1b[\xff", "5 backend game@1.2 ", "5 node trunkline one", "5 backend game@1 killed"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, %v", got, err)
+	want := []string{"5 backend game@1.2 \x1b[\xff", "5 backend game@1.2 ", "5 node trunkline one", "5 backend game@1 killed", "5 backend game@1 Suppressed 9"}
+	if !slices.Equal(got, want) {
+		t.Fatalf("got %q, %v", got, err)
+	}
+	if q := (LogQuery{Text: "error", Room: "match:1"}); !q.matches(lines[4]) {
+		t.Error("a filter hides the notice of dropped lines")
 	}
 }
 
 func TestPostgresLogIsReadAcrossARotation(t *testing.T) {
 	dir := t.TempDir()
-	log := &postgresLog{host: localHost(t, "fra", `export TZ=CET-1; eval "$(declare -f read_postgres_log | sed 's|/var/log/postgresql|`+dir+`|')"`)}
+	log := &postgresLog{logSession: newLogSession(localHost(t, "fra", `export TZ=CET-1; eval "$(declare -f read_postgres_log | sed 's|/var/log/postgresql|`+dir+`|')"`))}
 	write := func(suffix, text string) {
 		testenv.Check(t, os.WriteFile(filepath.Join(dir, "postgresql-17-game.log"+suffix), []byte(text), 0o600))
 	}
@@ -226,7 +243,8 @@ func TestPostgresLogIsReadAcrossARotation(t *testing.T) {
 	expect(lines, err, "[1] LOG:  half a line")
 	lines, err = log.newer()
 	expect(lines, err)
+	write(".1", at+"[1] STATEMENT:  SELECT\n\t1\n"+at+"[1] LOG:  half a line\n"+at+"[1] LOG:  unread\n")
 	write("", at+"[1] LOG:  new\n")
 	lines, err = log.newer()
-	expect(lines, err, "[1] LOG:  new")
+	expect(lines, err, "[1] LOG:  unread", "[1] LOG:  new")
 }

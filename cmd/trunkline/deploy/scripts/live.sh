@@ -24,7 +24,7 @@ write_passwords() {
 
 # read_journal ARGUMENT... Without --all, a message of more than 4096 bytes would be null.
 read_journal() {
-  journalctl --no-pager --quiet --all --output json --output-fields MESSAGE,UNIT,_PID,_SYSTEMD_UNIT "$@"
+  journalctl --no-pager --quiet --all --output json --output-fields MESSAGE,MESSAGE_ID,OBJECT_SYSTEMD_UNIT,UNIT,_PID,_SYSTEMD_UNIT "$@"
 }
 
 # read_postgres_log LIMIT [OFFSET] reads up to LIMIT bytes of the default database's log: from OFFSET, or else its end. Unless Patroni runs
@@ -38,6 +38,7 @@ read_postgres_log() {
     offset=$((size > $1 ? size - $1 : 0))
     fact rotated tail -c $(($1 - (size - offset))) "$file.1"
   elif ((offset > size)); then
+    fact rotated dd if="$file.1" bs=64K iflag=skip_bytes,count_bytes skip="$offset" count="$1"
     offset=0
   fi
   fact zone date +%z
