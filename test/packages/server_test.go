@@ -152,7 +152,7 @@ func (s *server) backendService() string {
 	s.t.Helper()
 	running := s.run(`systemctl list-units --plain --no-legend 'game@*' | cut -d ' ' -f 1`)
 	enabled := strings.Fields(s.run("ls /etc/systemd/system/multi-user.target.wants"))
-	if !slices.Equal(enabled, []string{running, "trunkline.service"}) {
+	if !slices.Equal(enabled, []string{"game-rebalance.service", running, "trunkline.service"}) {
 		s.t.Fatalf("the services %q run, and %q are enabled", running, enabled)
 	}
 	return running

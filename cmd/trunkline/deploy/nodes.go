@@ -82,6 +82,9 @@ func (n *nodes) install() error {
 		if err := h.call("prepare", h.backendUnit()); err != nil {
 			return err
 		}
+		if err := h.call("schedule_rebalance", script("game-rebalance.service"), appID, h.nodeID); err != nil {
+			return err
+		}
 		if h.isMember {
 			return h.call("start_node")
 		}

@@ -50,3 +50,29 @@ MemoryMax=$3M
 }
 
 remove_drop_ins() { rm -rf "/etc/systemd/system/game@$1.service.d" "/etc/systemd/system/game@$1".*.service.d; }
+
+# count_attached APP NODE prints how many of a host's backends are connected to a node.
+count_attached() {
+  trunkline backends --app "$1" --json | node -p '
+    const { backends } = JSON.parse(fs.readFileSync(0));
+    const isOwn = (b) => b.backendName.replace(/^\d+-\d+(\.\d+)?-/, "") === process.argv[1];
+    new Set(backends.filter((b) => isOwn(b) && (b.connected || b.elsewhere)).map((b) => b.backendName)).size' "$2"
+}
+
+# rebalance_after_boot APP NODE waits for all of the host's processes, which may first need the other hosts.
+rebalance_after_boot() {
+  local services=(/etc/systemd/system/multi-user.target.wants/game@*) attached
+  ((${#services[@]} > 1)) || return 0
+  while ((SECONDS < 3600)); do
+    attached=$(count_attached "$@" 2>/dev/null) || attached=0
+    sleep 5 # a room can move only once it has loaded
+    if ((attached >= ${#services[@]})); then exec trunkline rebalance --app "$1"; fi
+  done
+}
+
+# schedule_rebalance UNIT APP NODE
+schedule_rebalance() {
+  write_file /opt/game/rebalance.sh 644 "$(declare -f count_attached rebalance_after_boot; printf 'rebalance_after_boot %q %q' "$2" "$3")"
+  write_file /etc/systemd/system/game-rebalance.service 644 "$1"
+  systemctl enable --quiet game-rebalance
+}
