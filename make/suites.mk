@@ -60,7 +60,7 @@ VOLUME_FILES = $(shell grep -rlE --include='*_test.go' --exclude-dir=node_module
 VOLUME_TESTS = $(shell sed -nE 's/^func (Test\w+).*/^\1$$/p' $(VOLUME_FILES) | paste -sd '|')
 volume: build $(JS_TOOLS) ## run the tests that `make test` leaves out, because they compile programs or take long
 	@$(LOGGED) $(GO_TEST) -p 3 $(sort $(patsubst %/,./%,$(dir $(VOLUME_FILES)))) -run '$(VOLUME_TESTS)' \
-	  -skip 'TestRealS3Server|TestPostgresRooms|TestResolverShares|TestDrillWithRealProcesses|TestGroff|TestSmoke'
+	  -skip 'TestRealS3Server|TestPostgresRooms|TestRealPatroni|TestResolverShares|TestDrillWithRealProcesses|TestGroff|TestSmoke'
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(LOGGED) $(GO_TEST) -parallel 4 ./test/faults
@@ -111,9 +111,10 @@ s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs microm
 runtimes: $(RUNTIMES) ## test fetched responses of the JavaScript backend on Bun and Deno (needs micromamba)
 	@$(LOGGED) env TRUNKLINE_RUNTIMES=$(RUNTIMES) node --test $(JS)/test/backend/codings.test.js
 
-postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer
+postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer, and the deploy against Patroni (needs root)
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres
 	@$(STEP) -real-time postgres-formats $(GO_TEST) -run TestPostgresRooms ./cmd/trunkline
+	@$(STEP) -real-time patroni $(GO_TEST) -run TestRealPatroni ./cmd/trunkline/deploy
 
 released: build $(JS_TOOLS) ## run the last release's starters and documented programs, and mix its parts with today's (needs root)
 	@$(REAL_TIME) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/released

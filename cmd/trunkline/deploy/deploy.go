@@ -26,6 +26,7 @@
 //	copies.go      the hosts that hold a copy of that database
 //	etcd.go        the etcd cluster that Patroni needs
 //	patroni.go     Patroni, which replicates the database and fails over
+//	standby.go     why a copy is not replicating
 //	store.go       choosing and setting up the store
 //	move.go        moving it
 //	app.go         the game's app, and its secret

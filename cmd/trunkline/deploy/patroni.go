@@ -17,6 +17,11 @@ const (
 	patronictl = "patronictl -c /etc/game/failover/patroni.yaml"
 	// patroniWait allows for a failover, or for a standby to start once it has the data.
 	patroniWait = 90 * time.Second
+	// reinitWait allows for Patroni to delete a stale copy. patronictl succeeds even if Patroni has rejected the request.
+	reinitWait = 30 * time.Second
+
+	// preloadedLibraries repeats patroni-cluster.yaml.
+	preloadedLibraries = "plpgsql,libpqwalreceiver"
 )
 
 // patroni runs the database on some hosts.
@@ -30,9 +35,25 @@ type patroniMember struct {
 	Host, Role, State string
 }
 
-// patroniSettings returns the configuration that all members share through etcd.
-func patroniSettings(connections int) string {
-	return strings.ReplaceAll(script("patroni-cluster.yaml"), "{connections}", strconv.Itoa(connections))
+// patroniSettings returns the configuration that all members share through etcd. It keeps the libraries that are preloaded already.
+func patroniSettings(connections int, preloaded string) string {
+	var libraries []string
+	for name := range strings.SplitSeq(preloaded+","+preloadedLibraries, ",") {
+		if name = strings.TrimSpace(name); name != "" && !slices.Contains(libraries, name) {
+			libraries = append(libraries, name)
+		}
+	}
+	return strings.NewReplacer(
+		"{connections}", strconv.Itoa(connections), preloadedLibraries, strconv.Quote(strings.Join(libraries, ",")),
+	).Replace(script("patroni-cluster.yaml"))
+}
+
+func (h *host) shareSettings(connections int) error {
+	preloaded, err := h.run("read_setting", h.database.version, "shared_preload_libraries")
+	if err != nil {
+		return h.wrap(err)
+	}
+	return h.call("share_settings", patroniSettings(connections, preloaded))
 }
 
 // converge starts Patroni on all hosts, and waits for their copies. Clients are the CIDRs of the backends.
@@ -41,7 +62,7 @@ func (p patroni) converge(origin *host, connections int, clients []string) error
 		return err
 	}
 	// patronictl may read from a member that lags.
-	if err := poll(context.Background(), etcdWait, func() error { return origin.call("share_settings", patroniSettings(connections)) }); err != nil {
+	if err := poll(context.Background(), etcdWait, func() error { return origin.shareSettings(connections) }); err != nil {
 		return err
 	}
 	if !origin.database.isCopy {
@@ -67,7 +88,7 @@ func (p patroni) converge(origin *host, connections int, clients []string) error
 		return err
 	}
 	// A standby's limit must never be below the primary's, so the primary comes last.
-	if err := primary.raiseConnectionLimit(connections); err != nil {
+	if err := p.applySettings(primary, connections); err != nil {
 		return err
 	}
 	return p.report(primary, standbys)
@@ -169,32 +190,15 @@ func (p patroni) awaitPrimary(asked *host) (primary *host, err error) {
 	return primary, err
 }
 
-// awaitStandby waits for as long as the first copy takes. A standby that was set up earlier only gets a warning, so that it cannot block
-// a release.
+// awaitStandby only warns about a standby that was set up earlier, so that it cannot block a release.
 func (p patroni) awaitStandby(h, primary *host, connections int) error {
 	if !h.hasData() {
 		p.say("%s: copying the database from %s", h, primary)
 	}
-	var err error
-	for isCopying := true; isCopying; {
-		isCopying = false
-		err = poll(context.Background(), patroniWait, func() error {
-			out, err := primary.run("streaming_standbys", strconv.Itoa(databasePort))
-			if err != nil || slices.Contains(strings.Fields(out), h.nodeID) {
-				return primary.wrap(err)
-			}
-			return h.wrap(fmt.Errorf("its copy of the database is not replicating. See 'journalctl -u game-patroni' there. "+
-				"To copy the database again, run '%s reinit game %s'", patronictl, h.nodeID))
-		})
-		if err != nil {
-			out, _ := primary.run("running_copies", strconv.Itoa(databasePort))
-			isCopying = out != "" && out != "0"
-		}
-	}
-
+	err := p.awaitStreaming(h, primary, connections)
 	switch {
 	case err == nil:
-		return h.raiseConnectionLimit(connections)
+		return p.applySettings(h, connections)
 	case h.hasData() && !errors.Is(err, errDisconnected):
 		p.say("Warning: %v", err)
 		return nil
@@ -202,8 +206,54 @@ func (p patroni) awaitStandby(h, primary *host, connections int) error {
 	return err
 }
 
-func (h *host) raiseConnectionLimit(connections int) error {
-	return h.call("raise_connection_limit", strconv.Itoa(databasePort), strconv.Itoa(connections), h.nodeID)
+// awaitStreaming replaces a stale copy, and waits for as long as copying takes.
+func (p patroni) awaitStreaming(h, primary *host, connections int) error {
+	port := strconv.Itoa(databasePort)
+	var replacedAt time.Time
+	for deadline := time.Now().Add(patroniWait); ; time.Sleep(pollInterval) {
+		// The primary's queries fail while it restarts.
+		streaming, err := primary.run("streaming_standbys", port)
+		if errors.Is(err, errDisconnected) || slices.Contains(strings.Fields(streaming), h.nodeID) {
+			return primary.wrap(err)
+		}
+		state, err := h.standbyState()
+		if err != nil {
+			return err
+		}
+
+		switch {
+		case state == standbyEmpty:
+			if copying, _ := primary.run("running_copies", port); parseCount(copying) > 0 {
+				deadline = time.Now().Add(patroniWait)
+			}
+		case state == standbyStale && time.Since(replacedAt) > reinitWait:
+			p.say("%s: its copy of the database %s, so copying it again from %s", h, state.explain(), primary)
+			if err := primary.call("patroni_control", "reinit", "--force", "game", h.nodeID); err != nil {
+				return err
+			}
+			replacedAt = time.Now()
+		case state == standbyBehind: // after an update of PostgreSQL, it may need the restart to connect
+			if err := p.applySettings(h, connections); err != nil {
+				return err
+			}
+		}
+		if time.Now().After(deadline) {
+			return h.wrap(fmt.Errorf("its copy of the database %s. See %s#a-standby-is-not-replicating", state.explain(), databaseManual))
+		}
+	}
+}
+
+// applySettings restarts a host's PostgreSQL if it lacks a setting that takes a restart.
+func (p patroni) applySettings(h *host, connections int) error {
+	port, limit := strconv.Itoa(databasePort), strconv.Itoa(connections)
+	out, err := h.run("has_settings", port, limit) // fails while PostgreSQL starts
+	if out == "t" {
+		return nil
+	}
+	if err == nil {
+		p.say("%s: restarting PostgreSQL to apply new settings", h)
+	}
+	return h.call("restart_with_settings", port, limit, h.nodeID)
 }
 
 // report waits until Patroni could fail over, and prints what that costs.

@@ -56,6 +56,15 @@ Restart=on-failure
   systemctl daemon-reload
 }
 
+# After each update of a library, Ubuntu's needrestart would restart the database, and so pause the game or cause a failover.
+disable_needrestart() {
+  mkdir -p /etc/needrestart/conf.d
+  write_file /etc/needrestart/conf.d/game-database.conf 644 "# 'trunkline deploy' replaces this file.
+\$nrconf{override_rc}{qr(^game-(patroni|etcd)\\b)} = 0;
+\$nrconf{override_rc}{qr(^postgresql\\@\\d+-game\\b)} = 0;
+"
+}
+
 # set_up_database PORT ADDRESS LISTEN CONNECTIONS CLIENT... Each client is a CIDR.
 set_up_database() {
   port=$1 address=$2 listen=$3 connections=$4 clients=(127.0.0.1/32 "${@:5}")
@@ -84,6 +93,7 @@ ssl_key_file = '/etc/game/database/server.key'
   mv "$conf/pg_hba.conf.new" "$conf/pg_hba.conf"
 
   admit_only "$unit" "${clients[@]}"
+  disable_needrestart
   systemctl enable --quiet "$unit"
 
   # An operator's ALTER SYSTEM overrides the file, so a restart would not change that value.

@@ -17,12 +17,17 @@ maximum_lag_on_failover: 1099511627776
 
 postgresql:
   use_pg_rewind: true
-  use_slots: true
+  # Patroni drops a slot soon after its host disappears, and on PostgreSQL 18 an invalidated one blocks even a fresh copy.
+  use_slots: false
   parameters:
     max_connections: {connections}
     wal_log_hints: "on"
-    # A host that returns needs the WAL since it left, but a stalled one must not fill the disk.
+    # apt replaces PostgreSQL's libraries without restarting this server, which may be unable to load the new ones. The JIT is one too.
+    shared_preload_libraries: plpgsql,libpqwalreceiver
+    jit: "off"
+    # A host that returns needs the WAL since it left. If that is gone, a deploy copies the database again.
     wal_keep_size: 1GB
+    # The temporary slot of a stalled copy must not fill the disk.
     max_slot_wal_keep_size: 4GB
     # Commits wait for a lost standby until the primary notices.
     wal_sender_timeout: 10s

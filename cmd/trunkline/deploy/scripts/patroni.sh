@@ -34,9 +34,17 @@ configure_patroni() {
   mv $failover/patroni.yaml.next $failover/patroni.yaml
   write_file /etc/systemd/system/game-patroni.service 644 "$1"
   admit_only game-patroni "${@:4}"
+  disable_needrestart
 }
 
 patroni_control() { patronictl --config-file $failover/patroni.yaml "$@"; }
+
+# read_setting VERSION NAME prints a value from PostgreSQL's files, whether or not it is running, and before or after the hand-over.
+read_setting() {
+  local directory=/etc/postgresql/$1/game
+  [ -d "$directory" ] || directory=/var/lib/postgresql/$1/game
+  runuser -u postgres -- "/usr/lib/postgresql/$1/bin/postgres" -D "$directory" -C "$2"
+}
 
 # share_settings YAML. patronictl can only edit settings that exist.
 share_settings() {
@@ -95,15 +103,49 @@ synchronous_standby() { sql "$1" <<<"SELECT application_name FROM pg_stat_replic
 
 running_copies() { sql "$1" <<<"SELECT count(*) FROM pg_stat_progress_basebackup"; }
 
-# raise_connection_limit PORT CONNECTIONS NAME restarts PostgreSQL if its limit is lower, once Patroni has seen the new one.
-raise_connection_limit() {
+# has_settings PORT CONNECTIONS prints "t" if PostgreSQL has the settings that take a restart. An operator's ALTER SYSTEM overrides
+# Patroni's libraries, so a restart would not change those.
+has_settings() {
+  sql "$1" <<<"SELECT current_setting('max_connections')::int >= $2 AND (setting LIKE '%libpqwalreceiver%' OR sourcefile LIKE '%.auto.conf')
+    FROM pg_settings WHERE name = 'shared_preload_libraries'"
+}
+
+# restart_with_settings PORT CONNECTIONS NAME restarts PostgreSQL once Patroni has seen those settings.
+restart_with_settings() {
   for ((end = SECONDS + 60; SECONDS < end; )); do
-    [ "$(sql "$1" <<<"SELECT current_setting('max_connections')::int >= $2" 2>/dev/null)" != t ] || return 0
+    [ "$(has_settings "$1" "$2" 2>/dev/null)" != t ] || return 0
     patroni_control restart --force --pending game "$3" >"$work/output" 2>&1 || true
     sleep 1
   done
   cat "$work/output" >&2
-  fail "PostgreSQL does not restart with max_connections = $2; see 'journalctl -u game-patroni'"
+  fail "PostgreSQL does not restart with its new settings; see 'npm run logs -- --source database'"
+}
+
+# describe_standby PORT has the facts for judgeStandby. It queries the primary last, so that the copy cannot have overtaken that reading.
+describe_standby() {
+  local version data
+  version=$(describe_data 2>/dev/null) && [ -n "$version" ] || return 0 # Patroni may be deleting the data
+  version=${version%% *}
+  data=/var/lib/postgresql/$version/game
+  fact control "/usr/lib/postgresql/$version/bin/pg_controldata" "$data"
+  fact label cat "$data/backup_label"
+  fact wal ls "$data/pg_wal"
+  fact identity brief_psql "host=/var/run/postgresql port=$1 replication=database" --command IDENTIFY_SYSTEM
+  fact primary describe_primary "$version"
+}
+
+brief_psql() { timeout --kill-after 1 4 runuser -u postgres -- psql --no-psqlrc --tuples-only --no-align "$@"; }
+
+# describe_primary VERSION logs in as the host's standby does. It prints the primary's timeline, position and oldest WAL segment, and then
+# its history. The query fails on a server that is not a primary.
+describe_primary() {
+  local address
+  address=$(read_setting "$1" primary_conninfo) && [ -n "$address" ] || return
+  brief_psql "$address dbname=postgres" --field-separator ' ' --command "
+    WITH files AS (SELECT name FROM pg_ls_dir('pg_wal', false, false) name),
+      current AS (SELECT left(pg_walfile_name(lsn), 8) AS timeline, lsn FROM pg_current_wal_insert_lsn() lsn)
+    SELECT timeline, lsn, (SELECT min(substr(name, 9)) FROM files WHERE name ~ '^[0-9A-F]{24}$'),
+      chr(10) || encode(pg_read_binary_file('pg_wal/' || timeline || '.history', 0, 1 << 24, true), 'escape') FROM current"
 }
 
 # round_trip ADDRESS PORT prints the shortest of three TCP handshakes, in milliseconds.
