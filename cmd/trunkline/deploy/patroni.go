@@ -146,6 +146,10 @@ func (p patroni) configure(h *host, version string, clients []string) error {
 		"{api_listen}", netip.AddrPortFrom(everywhere, patroniPort).String(), "{api}", netip.AddrPortFrom(h.address, patroniPort).String(),
 		"{port}", strconv.Itoa(databasePort), "{database}", h.databaseEndpoint().String(),
 	).Replace(script("patroni.yaml"))
+	metric := strings.ReplaceAll(script("game-standby-metric.service"), "{port}", strconv.Itoa(databasePort))
+	if err := h.call("install_standby_metric", metric); err != nil {
+		return err
+	}
 	return h.call(append([]string{"configure_patroni", script("game-patroni.service"), config, h.address.String()}, clients...)...)
 }
 

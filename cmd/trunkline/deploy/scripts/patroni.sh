@@ -37,6 +37,9 @@ configure_patroni() {
   disable_needrestart
 }
 
+# install_standby_metric UNIT precedes configure_patroni, which reloads the units. The service starts and stops with Patroni's.
+install_standby_metric() { write_file /etc/systemd/system/game-standby-metric.service 644 "$1"; }
+
 patroni_control() { patronictl --config-file $failover/patroni.yaml "$@"; }
 
 # read_setting VERSION NAME prints a value from PostgreSQL's files, whether or not it is running, and before or after the hand-over.
@@ -92,6 +95,7 @@ patroni_needs() {
 start_patroni() {
   systemctl enable --quiet game-patroni
   systemctl "$1" game-patroni
+  systemctl start game-standby-metric # which a reload does not
   install -m 600 $failover/patroni.yaml $loaded
 }
 
