@@ -37,17 +37,23 @@ type release struct {
 	// Fault is "load", "refuse", "close", "hang", "join", "tick", "survived" for a tick whose room goes on, "save" or "crash". With "fetch", a
 	// load fails unless it can read another room, and cannot change it. With "write", it fails unless it can change that room. With
 	// "alarm", the room has an alarm in an hour. With "format", it saves what no other release can load.
-	// With "strict", it refuses such a save instead of panicking.
+	// With "strict", it refuses such a save instead of panicking. With "late", ticks fail from a second after the load. With "stuck", the
+	// handler of the message "wait" never returns. With "block", which needs JavaScript, the tick after the message "block" blocks the process.
 	Fault      string
-	Room       string // the only one with the fault, or empty
+	Room       string // the only room or kind with the fault, or empty
+	Kinds      []string
 	LoadMillis int
 	HasDryRun  bool
+	// FunctionTimeout is the JavaScript option, as text so that it can be "Infinity".
+	FunctionTimeout string
 
-	ctx context.Context // stops a backend in Go; may be nil
+	ctx     context.Context        // stops a backend in Go; may be nil
+	node    *harness.Node          // overrides the backend's node
+	started func(*harness.Process) // gets a backend in JavaScript; may be nil
 }
 
 func (rel release) has(r *sdk.Room, fault string) bool {
-	return rel.Fault == fault && (rel.Room == "" || rel.Room == r.Name())
+	return rel.Fault == fault && (rel.Room == "" || rel.Room == r.Name() || rel.Room == r.Kind())
 }
 
 func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
@@ -80,8 +86,10 @@ func (rel release) load(ctx context.Context, r *sdk.Room, crash func()) error {
 		}
 	}
 	r.Data, _ = strconv.Atoi(string(r.Saved()))
+	loaded := time.Now()
 	r.Every(20*time.Millisecond, func(time.Duration) {
-		if rel.has(r, "tick") || rel.has(r, "survived") {
+		isLate := rel.has(r, "late") && time.Since(loaded) > time.Second
+		if rel.has(r, "tick") || rel.has(r, "survived") || isLate {
 			panic("cannot tick")
 		}
 		if rel.has(r, "crash") {
@@ -101,10 +109,7 @@ func (rel release) startInGo(t *testing.T) {
 	if rel.HasDryRun {
 		dryRun = func(*sdk.Room) error { return nil }
 	}
-	backend, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: []string{rel.Node}, Plain: true, Secret: sdk.Secret(rel.Secret), BackendName: rel.Name, Version: rel.Version,
-		Store: store.Dir(rel.Store), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	}, sdk.Handlers{
+	handlers := sdk.Handlers{
 		DryRun: dryRun,
 		Load:   func(r *sdk.Room) error { return rel.load(ctx, r, crash) },
 		Join: func(r *sdk.Room, _ *sdk.Session) error {
@@ -116,6 +121,9 @@ func (rel release) startInGo(t *testing.T) {
 		Message: func(r *sdk.Room, s *sdk.Session, data []byte) {
 			if string(data) == "fail" {
 				panic("cannot handle the message")
+			}
+			if string(data) == "wait" && rel.has(r, "stuck") {
+				<-ctx.Done()
 			}
 			r.Data = r.Data.(int) + 1
 			_ = s.Send(fmt.Append(nil, rel.Name, " ", r.Data))
@@ -137,7 +145,17 @@ func (rel release) startInGo(t *testing.T) {
 			}
 			return sdk.Reload
 		},
-	})
+	}
+	kinds := map[string]sdk.Handlers{}
+	for _, kind := range rel.Kinds {
+		kinds[kind] = handlers
+	}
+	handlers.Kinds = kinds
+
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: []string{rel.Node}, Plain: true, Secret: sdk.Secret(rel.Secret), BackendName: rel.Name, Version: rel.Version,
+		Store: store.Dir(rel.Store), Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+	}, handlers)
 	harness.Check(t, err)
 	harness.Go(t, func(context.Context) { _ = backend.Run(ctx) }) // the test notices a backend that has not attached
 }
@@ -148,6 +166,9 @@ func (rel release) startInJS(t *testing.T) {
 	harness.Check(t, err)
 	p := harness.Start(t, rel.Name, exec.Command("node", "testdata/release.mjs", string(settings)), nil)
 	t.Cleanup(func() { p.Kill() })
+	if rel.started != nil {
+		rel.started(p)
+	}
 }
 
 // game is an app with the old backend on the first node, and the new ones on the last.
@@ -184,6 +205,7 @@ func (g *game) attach(rel release) {
 	if rel.Name == "old" {
 		node = g.nodes[0]
 	}
+	node = cmp.Or(rel.node, node)
 	rel.Node, rel.Secret = node.Tunnel, g.app.Secret
 	if rel.Store == "" {
 		rel.Store = g.store
@@ -200,6 +222,8 @@ type counter struct {
 	room  string
 	count int
 }
+
+func (p *counter) reply(backend string) string { return fmt.Sprint(backend, " ", p.count) }
 
 func (g *game) clientOf(room, version string) sdk.ClientConfig {
 	token := g.app.IssueToken(g.t, g.nodes[0], "ann")
@@ -255,7 +279,7 @@ func (g *game) expectBackend(p *counter, backend string) {
 	testenv.CountsMessages(g.t)
 	p.count++
 	p.SendText(g.t, "count")
-	p.Expect(g.t, fmt.Sprint(backend, " ", p.count))
+	p.Expect(g.t, p.reply(backend))
 	if connects := len(p.Connects.All()); connects != 1 {
 		g.t.Errorf("the player in %s has connected %d times", p.room, connects)
 	}
@@ -263,6 +287,10 @@ func (g *game) expectBackend(p *counter, backend string) {
 
 // rollOut runs a rollout to the backend "new", after change has adjusted it.
 func (g *game) rollOut(ctx context.Context, change func(*rollout.Config)) (rollout.Report, error) {
+	return g.rollOutThrough(ctx, g.nodes[0].AdminAPI(), change)
+}
+
+func (g *game) rollOutThrough(ctx context.Context, api rollout.API, change func(*rollout.Config)) (rollout.Report, error) {
 	cfg := rollout.Config{
 		App: g.app.ID, Backends: []string{"new"}, Watch: 300 * time.Millisecond, Timeout: time.Minute, Rate: 100,
 		Progress: func(line string) { g.t.Log(line) },
@@ -270,7 +298,7 @@ func (g *game) rollOut(ctx context.Context, change func(*rollout.Config)) (rollo
 	if change != nil {
 		change(&cfg)
 	}
-	return rollout.Run(ctx, g.nodes[0].AdminAPI(), cfg)
+	return rollout.Run(ctx, api, cfg)
 }
 
 // expectUndone checks that the old backend serves all players, and that the others are drained and empty.

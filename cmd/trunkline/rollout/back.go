@@ -14,25 +14,32 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// stuckTime is how long a rollback keeps trying while the number of rooms on the new backends does not fall. It then gives up.
-const stuckTime = 30 * time.Second
+const (
+	// stuckTime is how long a rollout waits for rooms that do not leave a backend. It then gives up.
+	stuckTime = 30 * time.Second
+	// restartTime is how long a rollback waits for an old backend to restart, if none is left.
+	restartTime = 5 * time.Second
+)
 
 // undo rolls back after the failure cause, completes the report, and returns the rollout's error.
 func (r *rollout) undo(ctx context.Context, cause error, report *Report) error {
 	if errors.Is(cause, errSuperseded) {
 		return NotUndoneError{fmt.Errorf("%w. Stop no backend until that one has finished", cause)}
 	}
-	if len(r.fleet.old) == 0 {
+	if r.fleet.wasServing && !r.fleet.hasOld() {
 		return NotUndoneError{fmt.Errorf("%w. The app had no other backend, so the new ones still take rooms", cause)}
 	}
 
-	if r.fleet.hasSwitchedBefore() { // the standby side may be a release that has failed
+	if r.fleet.wasServing { // the standby side may be a release that has failed
 		return NotUndoneError{fmt.Errorf("%w. The new backends were already serving and still do, and the others stay on standby", cause)}
 	}
 
 	r.Progress(fmt.Sprintf("%v; bringing the rooms back", cause))
 	rejected, stuck, err := r.bringBack(ctx)
 	report.Left = append(append([]LeftRoom{}, rejected...), stuck...)
+	if err == nil {
+		err = r.liftNewQuarantines(ctx)
+	}
 
 	var loadErr error
 	if len(rejected) > 0 {
@@ -67,6 +74,10 @@ func (r *rollout) lastRoles(failure *Failure) roleChange {
 // to a new one, and is listed in rejected. If no old backend can take the other rooms, or if their number has not fallen for stuckTime,
 // bringBack lists them in stuck and returns an error.
 func (r *rollout) bringBack(ctx context.Context) (rejected, stuck []LeftRoom, err error) {
+	if err := r.retirement.cancel(ctx); err != nil {
+		return nil, nil, err
+	}
+
 	sentAt := map[string]uint64{} // the epoch in which each room was first sent back
 	for fewest, deadline := 0, (time.Time{}); ; chans.Sleep(ctx, retryPause) {
 		targets, err := r.reopenOldBackends(ctx)
@@ -113,13 +124,19 @@ func leftRoom(room admin.Room, reason string) LeftRoom {
 // reopenOldBackends opens the old backends of fleet.serving that are still alive, and returns them. It puts the new backends on standby,
 // including any that has restarted. If no such old backend is left, it opens the new ones instead, and returns an error.
 func (r *rollout) reopenOldBackends(ctx context.Context) ([]admin.Backend, error) {
-	live, err := r.cluster.backends(ctx)
-	if err != nil {
-		return nil, err
+	var live, targets []admin.Backend
+	for deadline := time.Now().Add(restartTime); ; chans.Sleep(ctx, retryPause) {
+		var err error
+		if live, err = r.cluster.backends(ctx); err != nil {
+			return nil, err
+		}
+		r.fleet.addNewcomers(live)
+		serving := r.fleet.serving()
+		targets = slices.DeleteFunc(r.fleet.oldAmong(live), func(b admin.Backend) bool { return !hasName(serving, b.BackendName) })
+		if len(targets) > 0 || time.Now().After(deadline) {
+			break
+		}
 	}
-
-	serving := r.fleet.serving()
-	targets := slices.DeleteFunc(r.fleet.oldAmong(live), func(b admin.Backend) bool { return !hasName(serving, b.BackendName) })
 	if len(targets) == 0 {
 		err := r.roles.set(ctx, roleChange{open: r.fleet.newAmong(live)})
 		return nil, cmp.Or(err, errors.New("no old backend is left, so the new ones take all rooms"))
@@ -153,6 +170,9 @@ func (r *rollout) moveBack(ctx context.Context, rooms []admin.Room, targets []ad
 
 func (r *rollout) moveRoomBack(ctx context.Context, room admin.Room, targets []admin.Backend) error {
 	r.trials.noteVisitor(room.Room)
+	if up := slices.DeleteFunc(slices.Clone(targets), func(b admin.Backend) bool { return r.cluster.outages.isDown(b.ID) }); len(up) > 0 {
+		targets = up
+	}
 	origin := r.trials.origin(room.Room)
 	if hasID(targets, origin) {
 		targets = slices.DeleteFunc(slices.Clone(targets), func(b admin.Backend) bool { return b.ID != origin })

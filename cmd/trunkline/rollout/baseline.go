@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -125,6 +126,22 @@ func (b *baseline) readHistory(why admin.RoomExplanation, isUntouched bool) {
 	}
 }
 
+// read adds what is failing at the start. The nodes remember the functions that keep throwing, even if their backend hangs or has crashed.
+func (b *baseline) read(ctx context.Context) error {
+	rooms, err := b.cluster.list(ctx, b.cluster.api.Rooms)
+	if err != nil {
+		return err
+	}
+	for _, room := range rooms {
+		f := room.Failing
+		if f != nil && f.Function != "" && b.isRecent(f.Step, f.Time) && b.fleet.isWitness(room.Backend, room.BackendName) {
+			b.add(room.Room, fault{f.Step, f.Function})
+		}
+	}
+	b.readLists(ctx)
+	return nil
+}
+
 // readLists adds the failures that the old backends list. A backend that does not respond adds none, and so excuses nothing.
 func (b *baseline) readLists(ctx context.Context) {
 	var reads sync.WaitGroup
@@ -152,7 +169,7 @@ func (b *baseline) test(ctx context.Context, room admin.Room) (admin.CheckResult
 	}
 	witness := checkers[max(slices.IndexFunc(checkers, func(c admin.Backend) bool { return c.ID == room.Backend }), 0)]
 
-	if b.fleet.can[witness.ID].DryRuns {
+	if b.fleet.abilities(witness.ID).DryRuns {
 		result, err := b.cluster.checkSettled(ctx, witness, admin.CheckRequest{Room: room.Room, DryRun: true, Running: isPlaced(room)})
 		if err != nil || result.Outcome != admin.CheckRunning {
 			return result, err
@@ -164,6 +181,9 @@ func (b *baseline) test(ctx context.Context, room admin.Room) (admin.CheckResult
 // examine adds what fails when an old backend checks a room now. No new backend may have saved the room.
 func (b *baseline) examine(ctx context.Context, room admin.Room) error {
 	result, err := b.test(ctx, room)
+	if errors.Is(err, errDown) || isNotFound(err) { // the backend has gone down, and so excuses nothing
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ const (
 // hangs is reported instead of a handler's name if a check has not ended within Config.Timeout.
 const hangs = "hangs"
 
-// API has the calls of an [admin.Client] that a rollout uses: to list, check and drain backends, and to list, explain and move rooms.
+// API has the calls of an [admin.Client] that a rollout uses.
 type API interface {
 	Backends(ctx context.Context, app string) ([]admin.Backend, error)
 	Rooms(ctx context.Context, app, after string, limit int) (admin.RoomList, error)
@@ -34,16 +34,22 @@ type API interface {
 	ExplainRoom(context.Context, admin.Filter) (admin.RoomExplanation, error)
 	MoveRoom(ctx context.Context, app, room string, req admin.MoveRequest) (admin.Move, error)
 	Drain(ctx context.Context, app string, req admin.DrainRequest) (admin.Backend, error)
+	RetryRoom(ctx context.Context, app, room string) (admin.RoomCrash, error)
+	RetryAllRooms(ctx context.Context, app string) (admin.RetriedRooms, error)
+	DropIfBlocked(ctx context.Context, backend uint64) error
+	PrepareBackends(ctx context.Context, app string, req admin.PreparedBackends) error
 	SetRoles(ctx context.Context, app string, req admin.RolesRequest) (admin.RolesResult, error)
 	BackendAbilities(ctx context.Context, backend uint64) (admin.BackendAbilities, error)
 	CheckBackend(ctx context.Context, backend uint64, req admin.CheckRequest) (admin.CheckResult, error)
 }
 
-// cluster makes the admin API calls for one app, and retries the calls that are safe to repeat. It is constant once findFleet has returned.
+// cluster makes the admin API calls for one app, and retries the calls that are safe to repeat. It is safe for concurrent use
+// once findFleet has returned.
 type cluster struct {
 	api     API
 	app     string
 	timeout time.Duration // of a check
+	outages outages       // of the old backends
 }
 
 // retry makes an admin call, and repeats it for up to retryTime while it gets no answer or a server error. Each try has callTimeout. It
@@ -86,6 +92,22 @@ func isNotFound(err error) bool {
 
 func (c *cluster) backends(ctx context.Context) ([]admin.Backend, error) {
 	return retry(ctx, func(ctx context.Context) ([]admin.Backend, error) { return c.api.Backends(ctx, c.app) })
+}
+
+func (c *cluster) abilities(ctx context.Context, b admin.Backend) (admin.BackendAbilities, error) {
+	return retry(ctx, func(ctx context.Context) (admin.BackendAbilities, error) { return c.api.BackendAbilities(ctx, b.ID) })
+}
+
+// dropIfBlocked asks the owner nodes not to wait for blocked backends. It ignores failures, because the backends of a node that is down
+// lose their rooms anyway.
+func (c *cluster) dropIfBlocked(ctx context.Context, backends []admin.Backend) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var calls sync.WaitGroup
+	for _, b := range backends {
+		calls.Go(func() { _ = c.api.DropIfBlocked(ctx, b.ID) })
+	}
+	calls.Wait()
 }
 
 // rooms fetches the app's rooms, and returns those that have a live backend.
@@ -131,16 +153,19 @@ func (c *cluster) explain(ctx context.Context, room string) (admin.RoomExplanati
 	if isNotFound(err) {
 		return admin.RoomExplanation{Room: admin.Room{Room: room}}, nil
 	}
+	why.Room.Waiting = why.Waiting // as in a list
 	return why, err
 }
 
 // move asks the node to move a room off its present backend, without changing the room's home. It waits for the result even if ctx ends,
-// because the node would otherwise complete the move unobserved.
+// because the node would otherwise complete the move unobserved. It returns errDown if that backend goes down meanwhile.
 func (c *cluster) move(ctx context.Context, room admin.Room, req admin.MoveRequest) error {
 	req.From = room.Backend
 	req.Cause = "drain" // unlike "move", it keeps the room's home
-	_, err := c.api.MoveRoom(context.WithoutCancel(ctx), c.app, room.Room, req)
-	return err
+	return c.outages.whileUp(context.WithoutCancel(ctx), room.Backend, func(ctx context.Context) error {
+		_, err := c.api.MoveRoom(ctx, c.app, room.Room, req)
+		return err
+	})
 }
 
 // setDraining starts or cancels the drain of each backend in turn, with retries. It skips a backend that has ended, and stops at any other
@@ -158,8 +183,16 @@ func (c *cluster) setDraining(ctx context.Context, backends []admin.Backend, dra
 }
 
 // check sends a backend a check, and polls until the result is known. If that takes longer than c.timeout, it returns no error, but a
-// result whose FailedHandler is the constant hangs.
-func (c *cluster) check(ctx context.Context, b admin.Backend, req admin.CheckRequest) (admin.CheckResult, error) {
+// result whose FailedHandler is the constant hangs. It returns errDown if an old backend goes down meanwhile.
+func (c *cluster) check(ctx context.Context, b admin.Backend, req admin.CheckRequest) (result admin.CheckResult, err error) {
+	err = c.outages.whileUp(ctx, b.ID, func(ctx context.Context) (err error) {
+		result, err = c.pollCheck(ctx, b, req)
+		return err
+	})
+	return result, err
+}
+
+func (c *cluster) pollCheck(ctx context.Context, b admin.Backend, req admin.CheckRequest) (admin.CheckResult, error) {
 	req.ID = rand.Uint64()
 	for deadline := time.Now().Add(c.timeout); time.Now().Before(deadline); {
 		result, err := retry(ctx, func(ctx context.Context) (admin.CheckResult, error) { return c.api.CheckBackend(ctx, b.ID, req) })

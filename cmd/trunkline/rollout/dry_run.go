@@ -3,8 +3,10 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -12,8 +14,12 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// maxConcurrentChecks limits the copies of rooms that run concurrently.
-const maxConcurrentChecks = 8
+const (
+	// maxConcurrentChecks limits the copies of rooms that run concurrently.
+	maxConcurrentChecks = 8
+	// maxOthers limits Failure.Others.
+	maxOthers = 20
+)
 
 // dryRuns runs copies of rooms on the new backends, which commit nothing. It is safe for concurrent use.
 type dryRuns struct {
@@ -21,6 +27,45 @@ type dryRuns struct {
 	fleet   *fleet
 	judge   *judge
 	cfg     Config
+
+	mu         sync.Mutex
+	unloadable *Failure // the first room that has failed to load in runAll, with the others; guarded by mu
+}
+
+// runAll dry-runs the stored and the running rooms, and returns how many of each have passed.
+func (d *dryRuns) runAll(ctx context.Context) (stored, running int, err error) {
+	stored, err = d.runStored(ctx)
+	if err == nil {
+		running, err = d.runRunning(ctx)
+	}
+	if d.unloadable != nil {
+		return stored, running, d.unloadable
+	}
+	return stored, running, err
+}
+
+// collect postpones the failure of a room that does not load, so that the rollout's error can name the other such rooms too. It returns any
+// other error unchanged.
+func (d *dryRuns) collect(hasPassed bool, err error) (bool, error) {
+	failure, _ := errors.AsType[*Failure](err)
+	if failure == nil || failure.Handler != "load" || !failure.DryRun {
+		return hasPassed, err
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	first, room := d.unloadable, RoomRef{Room: failure.Room, Name: failure.Name}
+	switch {
+	case first == nil:
+		d.unloadable = failure
+	case room.Room == first.Room || slices.Contains(first.Others, room): // a room may be tried on several backends
+	case len(first.Others) == maxOthers:
+		first.HasMore = true
+		return false, err
+	default:
+		first.Others = append(first.Others, room)
+	}
+	return false, nil
 }
 
 // runStored dry-runs a sample of the stored rooms that are not running, and returns how many have passed.
@@ -41,7 +86,7 @@ func (d *dryRuns) runStored(ctx context.Context) (int, error) {
 		}
 	}
 	// A release that has failed may stop only if the new backends can load what it has saved.
-	onStandby := slices.DeleteFunc(d.fleet.checkers(d.fleet.old), func(b admin.Backend) bool { return !b.Standby })
+	onStandby := slices.DeleteFunc(d.fleet.checkers(d.fleet.listOld()), func(b admin.Backend) bool { return !b.Standby })
 	rooms := union(sample.Rooms, d.cluster.sampleAll(ctx, onStandby))
 	if len(rooms) == 0 {
 		return 0, nil
@@ -65,26 +110,31 @@ func (d *dryRuns) runIfUnloaded(ctx context.Context, b admin.Backend, id string)
 	case isPlaced(why.Room):
 		return false, nil
 	}
-	return d.run(ctx, b, why.Room)
+	return d.collect(d.run(ctx, b, why.Room))
 }
 
 // runRunning dry-runs every room that is to move, and returns how many have passed. Once one room is saved in a new format, the rollout
-// cannot be undone, so a sample would not do.
+// cannot be undone, so a sample would not do. That includes the rooms whose backend has just crashed.
 func (d *dryRuns) runRunning(ctx context.Context) (int, error) {
-	rooms, err := d.cluster.rooms(ctx)
-	rooms = slices.DeleteFunc(rooms, func(room admin.Room) bool { return !d.fleet.mayMove(room) })
+	rooms, err := d.cluster.list(ctx, d.cluster.api.Rooms)
+	rooms = slices.DeleteFunc(rooms, func(room admin.Room) bool {
+		hasCrashed := room.Status == "free" && room.Cause != admin.CauseShutdown
+		return !d.fleet.hasOnOld(room) && !hasCrashed || d.fleet.needsOldVersion(room)
+	})
 	backends := d.fleet.dryRunners(d.fleet.new)
 	if err != nil || len(rooms) == 0 || len(backends) == 0 || d.cfg.SkipRunningCopies {
 		return 0, err
 	}
 
 	d.cfg.Progress(fmt.Sprintf("dry-running copies of the running rooms (%d)", len(rooms)))
-	return spread(ctx, rooms, backends, d.runIfPossible)
+	return spread(ctx, rooms, backends, func(ctx context.Context, b admin.Backend, room admin.Room) (bool, error) {
+		return d.collect(d.runIfPossible(ctx, b, room))
+	})
 }
 
 // runIfPossible dry-runs a running room. Programs with an older SDK expect no copy of such a room, and get none.
 func (d *dryRuns) runIfPossible(ctx context.Context, b admin.Backend, room admin.Room) (hasPassed bool, err error) {
-	if d.cfg.SkipRunningCopies || !d.fleet.can[b.ID].DryRuns || isQuarantined(room) {
+	if d.cfg.SkipRunningCopies || !d.fleet.abilities(b.ID).DryRuns || isQuarantined(room) {
 		return false, nil
 	}
 	return d.run(ctx, b, room)
@@ -116,7 +166,7 @@ func spread[R any](ctx context.Context, rooms []R, backends []admin.Backend, run
 
 // run has a new backend run a copy of a room, and reports whether the copy has passed. The judge decides whether a failure is an error.
 func (d *dryRuns) run(ctx context.Context, b admin.Backend, room admin.Room) (hasPassed bool, err error) {
-	canDryRun := d.fleet.can[b.ID].DryRuns
+	canDryRun := d.fleet.abilities(b.ID).DryRuns
 	result, err := d.cluster.checkSettled(ctx, b, admin.CheckRequest{Room: room.Room, DryRun: canDryRun, Running: canDryRun && isPlaced(room)})
 	failure := Failure{Room: room.Room, Name: cmp.Or(result.Name, room.Name), BackendName: b.BackendName}
 	name := label(room.Room, failure.Name)
@@ -127,8 +177,8 @@ func (d *dryRuns) run(ctx context.Context, b admin.Backend, room admin.Room) (ha
 	case result.Outcome == admin.CheckUnreadable:
 		failure.Reason = "the backend cannot read the room from the store"
 		return false, d.judge.count(&failure)
-	case result.Outcome == admin.CheckRefused && !isPlaced(room) && len(d.fleet.old) > 0 && len(d.fleet.checkers(d.fleet.witnesses())) == 0:
-		d.cfg.Progress(fmt.Sprintf("warning: backend %q refuses the stored room %s, and the SDK of the old backends is too old to tell "+
+	case result.Outcome == admin.CheckRefused && !isPlaced(room) && d.fleet.hasOld() && len(d.fleet.checkers(d.fleet.witnesses())) == 0:
+		d.cfg.Progress(fmt.Sprintf("warning: backend %q refuses the stored room %s, and the old backends are down or too old to tell "+
 			"whether they do too", b.BackendName, name))
 		return false, nil
 	case result.Outcome == admin.CheckHindered:

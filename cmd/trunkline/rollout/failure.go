@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
@@ -16,9 +18,37 @@ type Failure struct {
 	Function    string `json:"function,omitempty"` // like admin.RoomActivity.LastFunction
 	DryRun      bool   `json:"dryRun,omitempty"`   // only a copy of the room has failed
 	Reason      string `json:"reason,omitempty"`
+
+	Others  []RoomRef `json:"others,omitempty"`  // further rooms whose copies do not load
+	HasMore bool      `json:"hasMore,omitempty"` // Others is incomplete
+}
+
+// RoomRef identifies a room by its ID, and by its name if that is known.
+type RoomRef struct {
+	Room string `json:"room"`
+	Name string `json:"name,omitempty"`
 }
 
 func (f *Failure) Error() string {
+	text := f.describe()
+	if len(f.Others) > 0 {
+		var labels []string
+		for _, other := range f.Others {
+			labels = append(labels, label(other.Room, other.Name))
+		}
+		slices.Sort(labels)
+		if f.HasMore {
+			labels = append(labels, "and more")
+		}
+		text += ". These rooms do not load either: " + strings.Join(labels, ", ")
+	}
+	if strings.HasSuffix(f.Function, ".migrateBack") {
+		text += ". To load what a later release has saved, this one needs a working migrateBack: add it, and deploy that"
+	}
+	return text
+}
+
+func (f *Failure) describe() string {
 	room, where := label(f.Room, f.Name), fmt.Sprintf("on backend %q", f.BackendName)
 	if f.DryRun {
 		where += " in a dry run"

@@ -17,14 +17,18 @@ const defaultCapacity = 1000
 
 // fleet knows a rollout's old and new backends, and chooses the target of each move. It is safe for concurrent use.
 type fleet struct {
-	// These fields describe the backends as they were at the start of the rollout, and never change.
-	old, new []admin.Backend // new is not empty
-	can      map[uint64]admin.BackendAbilities
+	// These fields describe the start of the rollout, and never change.
+	new        []admin.Backend // not empty
+	version    string          // that has selected the new backends, if any
+	wasServing bool            // the new backends were open, and any old ones on standby
 
-	switched atomic.Bool // the new backends take rooms
+	switched atomic.Bool // the rollout has made the switch
 
-	mu     sync.Mutex
-	chosen map[uint64]int // how often each backend has been chosen; guarded by mu
+	mu        sync.Mutex                        // guards the fields below
+	old       []admin.Backend                   // as each was first listed; only grows
+	can       map[uint64]admin.BackendAbilities // lacks the old backends that are down
+	oldFailed bool                              // an old backend has gone down or restarted
+	chosen    map[uint64]int                    // how often each backend has been chosen
 }
 
 // findFleet splits an app's backends into the new ones, which cfg selects, and the old ones, and sets c.app to that app. It fails unless
@@ -35,23 +39,28 @@ func findFleet(ctx context.Context, c *cluster, cfg Config) (*fleet, error) {
 		return nil, err
 	}
 
-	f := &fleet{can: map[uint64]admin.BackendAbilities{}, chosen: map[uint64]int{}}
+	f := &fleet{version: cfg.Version, can: map[uint64]admin.BackendAbilities{}, chosen: map[uint64]int{}}
 	f.new, err = selectNew(all, cfg)
 	if err != nil {
 		return nil, err
 	}
 	c.app = f.new[0].App
-	f.old = slices.DeleteFunc(all, func(b admin.Backend) bool {
-		isBystander := b.OtherStore && b.Rooms == 0 // it can neither give nor take a room
-		return b.App != c.app || hasID(f.new, b.ID) || isBystander
-	})
+	f.old = slices.DeleteFunc(all, func(b admin.Backend) bool { return b.App != c.app || hasID(f.new, b.ID) || isBystander(b) })
+	f.wasServing = len(onlyOpen(f.new)) > 0 && !slices.ContainsFunc(f.old, func(b admin.Backend) bool { return !b.Standby })
 
-	if err := f.askAbilities(ctx, c); err != nil {
+	if err := f.askNew(ctx, c); err != nil {
+		return nil, err
+	}
+	(&prober{cluster: c, fleet: f, progress: cfg.Progress}).probeAll(ctx)
+	if err := cmp.Or(ctx.Err(), f.checkStores()); err != nil {
 		return nil, err
 	}
 	f.warn(cfg.Progress)
 	return f, nil
 }
+
+// isBystander reports whether a backend can neither give nor take a room.
+func isBystander(b admin.Backend) bool { return b.OtherStore && b.Rooms == 0 }
 
 func selectNew(all []admin.Backend, cfg Config) (selected []admin.Backend, err error) {
 	for _, text := range cfg.Backends {
@@ -94,44 +103,106 @@ func namesOf(backends []admin.Backend) (names []string) {
 	return names
 }
 
-// askAbilities asks each backend what it supports, and records that. If there are old backends, it fails unless all
-// backends can save their rooms to one store. That includes the new ones, because rooms must be able to come back.
-func (f *fleet) askAbilities(ctx context.Context, c *cluster) error {
-	var store string
-	for i, b := range slices.Concat(f.old, f.new) {
-		can, err := retry(ctx, func(ctx context.Context) (admin.BackendAbilities, error) { return c.api.BackendAbilities(ctx, b.ID) })
+// askNew records what each new backend supports.
+func (f *fleet) askNew(ctx context.Context, c *cluster) error {
+	for _, b := range f.new {
+		can, err := c.abilities(ctx, b)
 		if isNotFound(err) {
 			return fmt.Errorf("check backend %q: it has just ended, or the node is too old for rollouts; retry, or upgrade all nodes", b.BackendName)
 		}
 		if err != nil {
 			return err
 		}
-		if i == 0 {
-			store = can.Store
-		}
-
-		switch {
-		case len(f.old) == 0: // no room moves
-		case !can.Saves:
-			return fmt.Errorf("backend %q cannot save its rooms, so they would lose their state; a rollout needs an SDK backend with a save handler",
-				b.BackendName)
-		case can.Store != store:
-			return fmt.Errorf("the backends %q and %q do not share a store, so the rooms would lose their state; give both the same store",
-				f.old[0].BackendName, b.BackendName)
-		}
-		if b.OtherStore && i >= len(f.old) {
-			return fmt.Errorf("backend %q gets no room, because of its store (%s); correct that, or run 'trunkline apps adopt-store %d'",
-				b.BackendName, cmp.Or(b.StoreProblem, admin.StoreOther), b.ID)
-		}
-		f.can[b.ID] = can
+		f.setAbilities(b.ID, can)
 	}
 	return nil
 }
 
+// checkStores fails unless all backends that respond can save their rooms to the app's store. That includes the new ones, because rooms
+// must be able to come back.
+func (f *fleet) checkStores() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	first := f.new[0]
+	for _, b := range slices.Concat(f.old, f.new) {
+		switch can, responds := f.can[b.ID]; {
+		case len(f.old) == 0 || !responds: // no room moves
+		case !can.Saves:
+			return fmt.Errorf("backend %q cannot save its rooms, so they would lose their state; a rollout needs an SDK backend with a save handler",
+				b.BackendName)
+		case f.can[first.ID].Saves && can.Store != f.can[first.ID].Store:
+			return fmt.Errorf("the backends %q and %q do not share a store, so the rooms would lose their state; give both the same store",
+				b.BackendName, first.BackendName)
+		}
+	}
+
+	for _, b := range f.new {
+		if b.OtherStore {
+			return fmt.Errorf("backend %q gets no room, because of its store (%s); correct that, or run 'trunkline apps adopt-store %d'",
+				b.BackendName, cmp.Or(b.StoreProblem, admin.StoreOther), b.ID)
+		}
+	}
+	return nil
+}
+
+// addNewcomers adds the old backends that have connected since the start. An unknown name counts too, because its backend may have been
+// restarting at the start, unless it is prepared for another rollout.
+func (f *fleet) addNewcomers(live []admin.Backend) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, b := range live {
+		hasNewVersion := f.version != "" && b.Version == f.version
+		if hasID(f.old, b.ID) || hasID(f.new, b.ID) || hasNewVersion || isBystander(b) {
+			continue
+		}
+		isStranger := !b.Draining && !hasName(f.new, b.BackendName)
+		if isStranger || hasName(f.old, b.BackendName) {
+			f.old = append(f.old, b)
+			f.oldFailed = true
+		}
+	}
+}
+
+// listOld returns the old backends, in the order in which the rollout has found them. The caller must not change the slice.
+func (f *fleet) listOld() []admin.Backend {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clip(f.old)
+}
+
+func (f *fleet) hasOld() bool { return len(f.listOld()) > 0 }
+
+func (f *fleet) hasOldFailed() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.oldFailed
+}
+
+// noteOutage records that an old backend is down, so that it is asked for no checks.
+func (f *fleet) noteOutage(backend uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.can, backend)
+	f.oldFailed = true
+}
+
+func (f *fleet) abilities(backend uint64) admin.BackendAbilities {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.can[backend]
+}
+
+func (f *fleet) setAbilities(backend uint64, can admin.BackendAbilities) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.can[backend] = can
+}
+
 func (f *fleet) warn(progress func(string)) {
 	for _, b := range f.new {
-		switch can := f.can[b.ID]; {
-		case len(f.old) == 0:
+		switch can := f.abilities(b.ID); {
+		case !f.hasOld():
 		case !can.Checks:
 			progress(fmt.Sprintf("warning: the SDK of backend %q is too old to check stored rooms or to save on request, "+
 				"so only the failures that it reports are noticed; upgrade its SDK", b.BackendName))
@@ -139,7 +210,7 @@ func (f *fleet) warn(progress func(string)) {
 			progress(fmt.Sprintf("warning: the SDK or the node of backend %q is too old to dry-run running rooms; upgrade it", b.BackendName))
 		}
 	}
-	for _, b := range f.old {
+	for _, b := range f.listOld() {
 		if !slices.ContainsFunc(f.new, func(n admin.Backend) bool { return n.Region == b.Region }) {
 			progress(fmt.Sprintf("warning: no new backend is in the region of backend %q, so its rooms go to another region", b.BackendName))
 		}
@@ -149,9 +220,9 @@ func (f *fleet) warn(progress func(string)) {
 // serving returns the old backends that take rooms during the rollout and after its failure: those that were not draining at its start,
 // or all of them if each one was.
 func (f *fleet) serving() []admin.Backend {
-	open := onlyOpen(f.old)
+	open := onlyOpen(f.listOld())
 	if len(open) == 0 {
-		return f.old
+		return f.listOld()
 	}
 	return open
 }
@@ -160,12 +231,12 @@ func (f *fleet) serving() []admin.Backend {
 // those that are on standby, or drained and empty, which may be left over from a failed release.
 func (f *fleet) witnesses() []admin.Backend {
 	serving := f.serving()
-	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return (b.Rooms == 0 || b.Standby) && !hasID(serving, b.ID) })
+	return slices.DeleteFunc(slices.Clone(f.listOld()), func(b admin.Backend) bool { return (b.Rooms == 0 || b.Standby) && !hasID(serving, b.ID) })
 }
 
 // leftovers returns the old backends that are on standby and no witnesses.
 func (f *fleet) leftovers() []admin.Backend {
-	return slices.DeleteFunc(slices.Clone(f.old), func(b admin.Backend) bool { return !b.Standby || f.isWitness(b.ID, b.BackendName) })
+	return slices.DeleteFunc(slices.Clone(f.listOld()), func(b admin.Backend) bool { return !b.Standby || f.isWitness(b.ID, b.BackendName) })
 }
 
 func (f *fleet) isWitness(id uint64, name string) bool {
@@ -173,7 +244,9 @@ func (f *fleet) isWitness(id uint64, name string) bool {
 }
 
 // isOld reports whether a backend is one of the old ones, even if it has since restarted under the same name.
-func (f *fleet) isOld(id uint64, name string) bool { return !hasID(f.new, id) && hasName(f.old, name) }
+func (f *fleet) isOld(id uint64, name string) bool {
+	return !hasID(f.new, id) && hasName(f.listOld(), name)
+}
 
 // isNew reports whether a backend is one of the new ones, even if it has since restarted under the same name.
 func (f *fleet) isNew(id uint64, name string) bool { return !f.isOld(id, name) && hasName(f.new, name) }
@@ -192,26 +265,21 @@ func (f *fleet) newAmong(backends []admin.Backend) []admin.Backend {
 	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.isNew(b.ID, b.BackendName) })
 }
 
-// checkers filters backends down to the ones whose SDK answers checks.
+// checkers filters backends down to the ones that are up, and whose SDK answers checks.
 func (f *fleet) checkers(backends []admin.Backend) []admin.Backend {
-	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.can[b.ID].Checks })
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.abilities(b.ID).Checks })
 }
 
 // dryRunners filters backends down to the ones that dry-run running rooms and list their failures.
 func (f *fleet) dryRunners(backends []admin.Backend) []admin.Backend {
-	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.can[b.ID].DryRuns })
-}
-
-// hasSwitchedBefore reports whether the new backends already serve in place of the old ones, which are all on standby.
-func (f *fleet) hasSwitchedBefore() bool {
-	return len(onlyOpen(f.new)) > 0 && !slices.ContainsFunc(f.old, func(b admin.Backend) bool { return !b.Standby })
+	return slices.DeleteFunc(slices.Clone(backends), func(b admin.Backend) bool { return !f.abilities(b.ID).DryRuns })
 }
 
 func (f *fleet) needsOldVersion(room admin.Room) bool { return len(withVersionFor(room, f.new)) == 0 }
 
 // dropsVersion reports whether an old backend has a version that no new one has.
 func (f *fleet) dropsVersion() bool {
-	return slices.ContainsFunc(f.old, func(b admin.Backend) bool { return f.needsOldVersion(admin.Room{RequiredVersion: b.Version}) })
+	return slices.ContainsFunc(f.listOld(), func(b admin.Backend) bool { return f.needsOldVersion(admin.Room{RequiredVersion: b.Version}) })
 }
 
 // isNeededFor reports whether the old backend b must stay for a room that requires a version that no new backend has. That is so if the

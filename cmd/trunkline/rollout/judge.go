@@ -16,6 +16,7 @@ type judge struct {
 	fleet    *fleet
 	baseline *baseline
 	cfg      Config
+	warnOnce sync.Once
 
 	mu        sync.Mutex
 	excused   map[string]bool // the rooms with an excused failure
@@ -35,6 +36,12 @@ func (j *judge) isFailing(room admin.Room) bool {
 
 func isQuarantined(room admin.Room) bool {
 	return room.Crash != nil && room.Crash.Action == "quarantined"
+}
+
+func (j *judge) isExcused(room string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.excused[room] && !j.tolerated[room]
 }
 
 func (j *judge) isTolerated(room string) bool {
@@ -63,9 +70,11 @@ func (j *judge) weigh(ctx context.Context, failure *Failure) error {
 		return nil
 	}
 
-	if failure.DryRun && len(j.fleet.old) > 0 && len(j.fleet.dryRunners(j.fleet.witnesses())) == 0 {
-		j.cfg.Progress(fmt.Sprintf("warning: no old backend with a recent SDK can tell whether room %s was already failing; "+
-			"if it was, use --tolerate", label(failure.Room, failure.Name)))
+	if failure.DryRun && j.fleet.hasOld() && len(j.fleet.dryRunners(j.fleet.witnesses())) == 0 {
+		j.warnOnce.Do(func() {
+			j.cfg.Progress(fmt.Sprintf("warning: the old backends are down or too old to tell whether room %s was already failing; "+
+				"if it was, use --tolerate", label(failure.Room, failure.Name)))
+		})
 	}
 	if failure.Handler == hangs {
 		failure.Handler = ""

@@ -18,11 +18,12 @@ const monitorInterval = 500 * time.Millisecond
 // A monitor polls the cluster during a rollout, to find the failures that the trial after a room's move cannot see: failures of whole
 // backends, of rooms that have passed their trial, and of rooms that the cluster has placed on a new backend. One goroutine owns it.
 type monitor struct {
-	cluster *cluster
-	roles   *roles
-	fleet   *fleet
-	judge   *judge
-	trials  *trials
+	cluster    *cluster
+	roles      *roles
+	retirement *retirement
+	fleet      *fleet
+	judge      *judge
+	trials     *trials
 
 	seen map[string]admin.Room // the rooms that were on new backends at the last look
 }
@@ -115,10 +116,10 @@ func (m *monitor) lookAtBackends(ctx context.Context) error {
 		}
 	}
 
-	if len(m.fleet.old) > 0 && !m.fleet.switched.Load() && len(m.fleet.oldAmong(live)) == 0 {
-		return errors.New("the old backends have ended")
+	if err := m.fleet.checkStores(); err != nil { // an old backend may only now have responded
+		return err
 	}
-	return nil
+	return m.retirement.enforce(ctx, live)
 }
 
 // describeEnd returns the failure for a new backend that has ended. The failure also names the room, if the backend had only one.

@@ -5,42 +5,39 @@
 // rooms that the rollout gives it, and those that no other backend can serve. So at whichever step a rollout fails, is killed or is
 // superseded, the cluster's own rules send a room that fails to load to a backend that can load it. A deliberate refusal is final.
 //
-//	rollout.go   the steps, in order
-//	fleet.go     which backends are old and new, whether rooms can move between them, and where each room goes
-//	cluster.go   the calls to the admin API
-//	roles.go     which backends are open and which on standby
-//	dry_run.go   the copies of rooms that run before any room moves
-//	trial.go     one room's move, and the checks that follow it
-//	monitor.go   what else happens to the new backends meanwhile
-//	failure.go   what has failed
-//	baseline.go  what was already failing on the old backends
-//	judge.go     whether a room's failure counts against the new backends
-//	back.go      the rollback
+// A rollout needs nothing from the old backends, because a release that hangs or crashes is the one that most needs replacing.
+//
+//	rollout.go      the configuration, the report, and how the parts fit together
+//	steps.go        the steps, in order
+//	fleet.go        which backends are old and new, whether rooms can move between them, and where each room goes
+//	prober.go       whether the old backends respond
+//	outages.go      the cancellation of calls to those that do not
+//	stuck.go        the rooms that hang on those that do
+//	cluster.go      the calls to the admin API
+//	roles.go        which backends are open and which on standby
+//	retirement.go   the switch, and the old backends after it
+//	dry_run.go      the copies of rooms that run before any room moves
+//	kinds.go        the kind of each room
+//	canaries.go     the first rooms of each kind
+//	trial.go        one room's move, and the checks that follow it
+//	monitor.go      what else happens to the new backends meanwhile
+//	failure.go      what has failed
+//	baseline.go     what was already failing on the old backends
+//	judge.go        whether a room's failure counts against the new backends
+//	quarantines.go  the end of the quarantines that the losing release has caused
+//	back.go         the rollback
 //
 // [Run] waits for all goroutines of the package.
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/base/chans"
-)
-
-const (
-	// firstRooms is how many rooms are tried on the new backends at a time, until one has passed and all others may move.
-	firstRooms = 3
-	// lastPasses is the most passes in which the rollout moves remaining rooms, once the old backends get no new ones.
-	lastPasses = 3
-	// leastWatch is how long the new backends must stay up before the switch even if they get no room, unless Config.Watch is shorter.
-	leastWatch = 2 * time.Second
 )
 
 // Config describes one rollout: the app and its new backends, the limits on time, rate and failing rooms, and where progress is reported.
@@ -99,15 +96,18 @@ func (e NotUndoneError) Unwrap() error { return e.error }
 
 var errInterrupted = errors.New("interrupted")
 
-// rollout holds the configuration and the parts that the steps of one Run share. Its fields are constant, and safe for concurrent use.
+// rollout holds the configuration and the parts that the steps of one Run share. Its fields are constant.
 type rollout struct {
 	Config
-	cluster *cluster
-	fleet   *fleet
-	roles   *roles
-	judge   *judge
-	dryRuns *dryRuns
-	trials  *trials
+	cluster    *cluster
+	fleet      *fleet
+	roles      *roles
+	retirement *retirement
+	judge      *judge
+	dryRuns    *dryRuns
+	stuck      *stuckRooms
+	trials     *trials
+	canaries   *canaries
 }
 
 // Run hands an app's rooms from its old backends to the new ones that cfg selects, and returns a report. If that fails or ctx ends, Run
@@ -119,16 +119,24 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 	if err != nil {
 		return report, fmt.Errorf("%w. Nothing has changed", err)
 	}
-	j := newJudge(c, f, cfg)
-	d := &dryRuns{cluster: c, fleet: f, judge: j, cfg: cfg}
-	r := &rollout{Config: cfg, cluster: c, fleet: f, judge: j, dryRuns: d, trials: newTrials(c, f, j, d, cfg)}
-
-	if r.roles, err = takeOver(ctx, c, r.firstRoles(), cfg.Progress); err != nil {
+	roles, err := takeOver(ctx, c, firstRoles(f, cfg.Progress), cfg.Progress)
+	if err != nil {
 		return report, fmt.Errorf("%w. No room has moved", err)
 	}
+	r := newRollout(c, f, roles, cfg)
+
+	// The rooms must come back after an interrupt too, so the rollback and the prober ignore the end of ctx.
+	lasting, stopProber := context.WithCancel(context.WithoutCancel(ctx))
+	var probing sync.WaitGroup
+	defer probing.Wait()
+	defer stopProber()
+	probing.Go(func() { (&prober{cluster: c, fleet: f, progress: cfg.Progress}).run(lasting) })
+
 	err = r.runMonitored(ctx, &report)
 	report.Moved = r.trials.countPassed()
 	if err == nil {
+		report.Old = r.retirement.list()
+		r.liftOldQuarantines(lasting)
 		return report, nil
 	}
 
@@ -136,29 +144,35 @@ func Run(ctx context.Context, api API, cfg Config) (Report, error) {
 		err = errInterrupted
 	}
 	report.Failure, _ = errors.AsType[*Failure](err)
-	report.Old = []OldBackend{}
-	// The rooms must come back after an interrupt too, so the rollback ignores the end of ctx.
-	err = r.undo(context.WithoutCancel(ctx), err, &report)
+	err = r.undo(lasting, err, &report)
 	return report, err
 }
 
-// firstRoles puts the new backends on standby and opens the serving old ones. The new ones stay open if the app has no old backend, or if
-// they already serve in place of the old ones.
-func (r *rollout) firstRoles() roleChange {
-	if len(r.fleet.old) == 0 {
-		r.Progress("the app has no other backend, so the new ones are checked while they take all rooms")
+func newRollout(c *cluster, f *fleet, roles *roles, cfg Config) *rollout {
+	r := &rollout{Config: cfg, cluster: c, fleet: f, roles: roles, judge: newJudge(c, f, cfg)}
+	r.retirement = &retirement{cluster: c, fleet: f, roles: roles, progress: cfg.Progress}
+	r.dryRuns = &dryRuns{cluster: c, fleet: f, judge: r.judge, cfg: cfg}
+	r.stuck = &stuckRooms{cluster: c, fleet: f}
+	r.trials = newTrials(c, f, r.judge, r.dryRuns, r.stuck, cfg)
+	r.canaries = &canaries{cluster: c, judge: r.judge, trials: r.trials, kinds: newKinds(c), cfg: cfg}
+	return r
+}
+
+// firstRoles puts the new backends on standby and opens the serving old ones, unless the new ones already serve in their place.
+func firstRoles(f *fleet, progress func(string)) roleChange {
+	if !f.wasServing {
+		return roleChange{open: f.serving(), standby: f.new}
 	}
-	if len(r.fleet.old) == 0 || r.fleet.hasSwitchedBefore() {
-		r.fleet.switched.Store(true)
-		return roleChange{open: r.fleet.new}
+	if !f.hasOld() {
+		progress("the app has no other backend, so the new ones are checked while they take all rooms")
 	}
-	return roleChange{open: r.fleet.serving(), standby: r.fleet.new}
+	return roleChange{open: f.new}
 }
 
 // runMonitored runs the rollout's steps while a monitor polls the cluster beside them. The first failure that either finds ends both, and
 // is returned.
 func (r *rollout) runMonitored(ctx context.Context, report *Report) error {
-	m := &monitor{cluster: r.cluster, roles: r.roles, fleet: r.fleet, judge: r.judge, trials: r.trials}
+	m := &monitor{cluster: r.cluster, roles: r.roles, retirement: r.retirement, fleet: r.fleet, judge: r.judge, trials: r.trials}
 	stepsEnded := make(chan struct{})
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return m.run(ctx, stepsEnded) })
@@ -170,154 +184,4 @@ func (r *rollout) runMonitored(ctx context.Context, report *Report) error {
 		return err
 	})
 	return group.Wait()
-}
-
-func (r *rollout) runSteps(ctx context.Context, report *Report) (err error) {
-	hasStayedUp := time.After(min(r.Watch, leastWatch))
-	r.judge.baseline.readLists(ctx)
-
-	if report.Checked, err = r.dryRuns.runStored(ctx); err != nil {
-		return err
-	}
-	if report.DryRuns, err = r.dryRuns.runRunning(ctx); err != nil {
-		return err
-	}
-	if err := r.moveRunningRooms(ctx); err != nil {
-		return err
-	}
-	chans.Wait(ctx, hasStayedUp)
-
-	report.Old, err = r.switchBackends(ctx)
-	if err != nil {
-		return err
-	}
-
-	// From now on, rooms start on the new backends, where the monitor watches them.
-	r.Progress(fmt.Sprintf("watching new rooms for %v", r.Watch))
-	hasWatched := time.After(r.Watch)
-	if report.Left, err = r.moveLastRooms(ctx, report.Old); err != nil {
-		return err
-	}
-	chans.Wait(ctx, hasWatched)
-	return ctx.Err()
-}
-
-// moveRunningRooms moves firstRooms running rooms at a time to the new backends, until one has run there without a failure, and then moves
-// the rest. It skips rooms that are failing or require an old version. It also watches the rooms that were already on the new backends.
-func (r *rollout) moveRunningRooms(ctx context.Context) error {
-	rooms, err := r.cluster.rooms(ctx)
-	if err != nil {
-		return err
-	}
-	early := slices.DeleteFunc(slices.Clone(rooms), func(room admin.Room) bool { return !r.fleet.hasOnNew(room) })
-	waiting := slices.DeleteFunc(rooms, func(room admin.Room) bool { return !r.fleet.mayMove(room) || r.judge.isFailing(room) })
-	slices.SortStableFunc(waiting, byRisk)
-
-	for hasPassed := false; !hasPassed && len(early)+len(waiting) > 0; {
-		count := min(firstRooms, len(waiting))
-		before := r.trials.countPassed()
-		r.Progress(fmt.Sprintf("trying the first rooms (%d) for %v", count+len(early), r.Watch))
-		if err := r.trials.run(ctx, slices.Concat(early, waiting[:count])); err != nil {
-			return err
-		}
-		hasPassed = r.trials.countPassed() > before
-		early = nil
-		waiting = waiting[count:]
-	}
-
-	if len(waiting) > 0 {
-		r.Progress(fmt.Sprintf("moving the other rooms (%d)", len(waiting)))
-	}
-	return r.trials.run(ctx, waiting)
-}
-
-// byRisk orders rooms for their moves, with the fewest players first. Empty rooms come last, since they may run little of the game's code.
-func byRisk(a, b admin.Room) int {
-	if a.Sessions == 0 || b.Sessions == 0 {
-		return cmp.Compare(b.Sessions, a.Sessions)
-	}
-	return cmp.Compare(a.Sessions, b.Sessions)
-}
-
-// switchBackends opens the new backends for new rooms and puts the old ones on standby, except those whose version some room requires.
-// It returns the old backends, and which of them are still needed.
-func (r *rollout) switchBackends(ctx context.Context) ([]OldBackend, error) {
-	var rooms []admin.Room
-	var err error
-	if r.fleet.dropsVersion() { // the resting rooms may be many
-		rooms, err = r.cluster.allRooms(ctx)
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	live, err := r.cluster.backends(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	result := []OldBackend{}
-	var needless []admin.Backend
-	for _, b := range r.fleet.oldAmong(live) {
-		needed := slices.ContainsFunc(rooms, func(room admin.Room) bool { return r.fleet.isNeededFor(b, room) })
-		result = append(result, OldBackend{BackendName: b.BackendName, Needed: needed})
-		if !needed {
-			needless = append(needless, b)
-		}
-	}
-	r.fleet.switched.Store(true)
-	return result, r.roles.set(ctx, roleChange{open: r.fleet.new, standby: onlyOpen(needless)})
-}
-
-// moveLastRooms moves to the new backends the rooms that have begun on an old backend or returned to one meanwhile, in up to lastPasses
-// passes. Rooms that are known to fail are tried only in the first pass. It returns the rooms that stay behind.
-func (r *rollout) moveLastRooms(ctx context.Context, old []OldBackend) ([]LeftRoom, error) {
-	for pass := 0; ; pass++ {
-		rooms, err := r.cluster.rooms(ctx)
-		if err != nil {
-			return nil, err
-		}
-
-		movable := slices.DeleteFunc(slices.Clone(rooms), func(room admin.Room) bool {
-			return !r.fleet.mayMove(room) || pass > 0 && r.judge.isFailing(room)
-		})
-		if len(movable) == 0 || pass == lastPasses {
-			return r.explainLeftRooms(rooms, old)
-		}
-
-		r.Progress(fmt.Sprintf("moving the remaining rooms (%d)", len(movable)))
-		if err := r.trials.run(ctx, movable); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// explainLeftRooms lists the rooms that are still on old backends, each with its reason. A healthy room on a backend that is about to stop
-// counts as a failure, which is returned as an error unless Config.Tolerate allows it.
-func (r *rollout) explainLeftRooms(rooms []admin.Room, old []OldBackend) ([]LeftRoom, error) {
-	left := []LeftRoom{}
-	for _, room := range rooms {
-		if !r.fleet.hasOnOld(room) {
-			continue
-		}
-
-		var reason string
-		switch {
-		case r.fleet.needsOldVersion(room):
-			reason = fmt.Sprintf("its clients require version %q", room.RequiredVersion)
-		case r.judge.isFailing(room):
-			reason = "it is failing"
-		case room.Status != "firm":
-			reason = "the backend has not accepted it yet"
-		case slices.Contains(old, OldBackend{BackendName: room.BackendName, Needed: true}):
-			reason = "that backend still takes rooms"
-		default:
-			reason = r.trials.lastObstacle(room.Room)
-			if err := r.judge.count(&Failure{Room: room.Room, Name: room.Name, BackendName: room.BackendName, Reason: reason}); err != nil {
-				return nil, err
-			}
-		}
-		left = append(left, leftRoom(room, reason))
-	}
-	return left, nil
 }

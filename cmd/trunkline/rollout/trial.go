@@ -25,11 +25,14 @@ type trials struct {
 	fleet   *fleet
 	judge   *judge
 	dryRuns *dryRuns
+	stuck   *stuckRooms
 	cfg     Config
 
 	mu        sync.Mutex
 	passed    map[string]bool   // by the room's ID; guarded by mu, like the other maps
+	watched   map[string]bool   // the rooms that have had only old failures for Config.Watch
 	visitors  map[string]bool   // the rooms that the new backends may have saved
+	arrived   map[string]bool   // the rooms that have been assigned to a new backend
 	origins   map[string]uint64 // the old backend of each room that has moved
 	obstacles map[string]string // why a room's last move has not begun
 }
@@ -42,55 +45,84 @@ type stay struct {
 	loaded     bool // the backend is known to have loaded the room
 }
 
-func newTrials(c *cluster, f *fleet, j *judge, d *dryRuns, cfg Config) *trials {
+func newTrials(c *cluster, f *fleet, j *judge, d *dryRuns, stuck *stuckRooms, cfg Config) *trials {
 	return &trials{
-		cluster: c, fleet: f, judge: j, dryRuns: d, cfg: cfg,
-		passed: map[string]bool{}, visitors: map[string]bool{}, origins: map[string]uint64{}, obstacles: map[string]string{},
+		cluster: c, fleet: f, judge: j, dryRuns: d, stuck: stuck, cfg: cfg,
+		passed: map[string]bool{}, watched: map[string]bool{}, visitors: map[string]bool{}, arrived: map[string]bool{},
+		origins: map[string]uint64{}, obstacles: map[string]string{},
 	}
 }
 
-// run starts a trial for each room, at Config.Rate per second and with at most maxConcurrentMoves rooms moving at once. It returns when all
-// trials have ended. The first error, such as a failure for which the judge ends the rollout, cancels the other trials and is returned.
-func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
-	group, trialCtx := errgroup.WithContext(ctx)
-	places := make(chan struct{}, maxConcurrentMoves)
-	for i, room := range rooms {
-		if i > 0 {
-			chans.Sleep(trialCtx, time.Second/time.Duration(t.cfg.Rate))
-		}
-		if trialCtx.Err() != nil {
-			break
-		}
+// canMove reports whether a room belongs on the new backends, and its old backend is up to hand it over.
+func (t *trials) canMove(room admin.Room) bool {
+	return t.fleet.mayMove(room) && !t.cluster.outages.isDown(room.Backend)
+}
 
-		places <- struct{}{}
-		leavePlace := sync.OnceFunc(func() { <-places })
-		group.Go(func() error { return t.try(trialCtx, room, leavePlace) })
-	}
+// run is like start, but waits for the trials to end. The first error, such as a failure for which the judge ends the rollout, cancels the
+// other trials and is returned.
+func (t *trials) run(ctx context.Context, rooms []admin.Room) error {
+	group, groupCtx := errgroup.WithContext(ctx)
+	t.start(groupCtx, group, rooms)
 	return cmp.Or(group.Wait(), ctx.Err())
 }
 
+// start adds a trial for each room to group, at Config.Rate per second and with at most maxConcurrentMoves rooms moving at once. It returns
+// when no room is moving anymore. ctx must be the group's.
+func (t *trials) start(ctx context.Context, group *errgroup.Group, rooms []admin.Room) {
+	var moving sync.WaitGroup
+	defer moving.Wait()
+
+	slots := make(chan struct{}, maxConcurrentMoves)
+	for i, room := range rooms {
+		if i > 0 {
+			chans.Sleep(ctx, time.Second/time.Duration(t.cfg.Rate))
+		}
+		if ctx.Err() != nil {
+			break
+		}
+
+		slots <- struct{}{}
+		moving.Add(1)
+		freeSlot := sync.OnceFunc(func() {
+			<-slots
+			moving.Done()
+		})
+		if t.stuck.has(room) { // its move only waits for a timeout
+			freeSlot()
+		}
+		group.Go(func() error { return t.try(ctx, room, freeSlot) })
+	}
+}
+
 // try moves a room to a new backend, and checks that it runs there after its load and again after Config.Watch. If it does, try records
-// that the room has passed. It calls leavePlace once the room is loaded, so that the next move can start.
-func (t *trials) try(ctx context.Context, room admin.Room, leavePlace func()) error {
-	defer leavePlace()
+// that the room has passed. It calls freeSlot once the room is loaded, so that the next move can start.
+func (t *trials) try(ctx context.Context, room admin.Room, freeSlot func()) error {
+	defer freeSlot()
 	s, err := t.begin(ctx, room.Room)
-	if s == nil || t.judge.isFailing(room) {
+	if s == nil {
 		return err
 	}
 	s.name = cmp.Or(s.name, room.Name)
+	t.mark(t.arrived, s.room)
 
-	runs, err := t.inspect(ctx, s)
-	if !runs {
+	var runs bool
+	if !t.judge.isFailing(room) {
+		runs, err = t.inspect(ctx, s)
+	}
+	if err != nil || !runs && !t.judge.isExcused(s.room) {
 		return err
 	}
-	leavePlace()
+	freeSlot()
 
+	// The monitor watches a room with an excused failure for other failures.
 	chans.Sleep(ctx, t.cfg.Watch)
-	runs, err = t.inspect(ctx, s)
 	if runs {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.passed[s.room] = true
+		runs, err = t.inspect(ctx, s)
+	}
+	if runs {
+		t.mark(t.passed, s.room)
+	} else if t.judge.isExcused(s.room) {
+		t.mark(t.watched, s.room)
 	}
 	return err
 }
@@ -107,7 +139,10 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 		t.noteVisitor(id)
 		return &stay{room: id, name: room.Name, backend: t.fleet.new[i], epoch: room.Epoch, loaded: true}, nil
 	}
-	if !t.fleet.mayMove(room) {
+
+	// A room that cannot be saved must leave its old backend all the same, but not before the new ones have proved themselves.
+	isBroken := t.stuck.has(room) || t.judge.isFailing(room)
+	if !t.canMove(room) || isBroken && !t.fleet.switched.Load() {
 		return nil, nil
 	}
 
@@ -119,7 +154,7 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 
 	t.judge.baseline.noteMove(before)
 	t.noteVisitor(id)
-	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true})
+	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true, DiscardState: isBroken})
 	t.noteMove(room, moveErr)
 
 	// Look in the room's history for an assignment to the new backend, because only that shows whether the room has arrived. The move's
@@ -135,7 +170,21 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 	}
 
 	chans.Sleep(ctx, retryPause)
-	return nil, t.judge.examineUnmoved(ctx, after.Room)
+	if isBroken {
+		return nil, nil
+	}
+	return nil, t.explainUnmoved(ctx, after.Room)
+}
+
+// explainUnmoved finds out whether a room's old backend is to blame for a move that has not begun.
+func (t *trials) explainUnmoved(ctx context.Context, room admin.Room) error {
+	if err := t.stuck.probe(ctx, room); err != nil {
+		return err
+	}
+	if t.stuck.has(room) || !t.canMove(room) { // a check would hang
+		return nil
+	}
+	return t.judge.examineUnmoved(ctx, room)
 }
 
 func (t *trials) noteMove(room admin.Room, err error) {
@@ -168,6 +217,8 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 			return false, nil
 		case result.Outcome == admin.CheckRunning:
 			return true, nil
+		case result.Outcome != "" && (why.Room.Suspect != nil || why.Room.Crash != nil): // the node holds it back after an earlier crash
+			return false, nil
 		case result.Outcome != "" && result.Outcome != admin.CheckLeaving && !s.loaded:
 			return false, t.fail(ctx, s, "load", why)
 		case result.Outcome != "" && time.Now().After(deadline):
@@ -189,9 +240,9 @@ func (t *trials) inspect(ctx context.Context, s *stay) (runs bool, err error) {
 // SDK answers no checks, the room counts as running once it has loaded or reported activity.
 func (t *trials) check(ctx context.Context, s *stay, why admin.RoomExplanation) (admin.CheckResult, error) {
 	switch {
-	case !t.fleet.can[s.backend.ID].Checks && (s.loaded || why.Activity != nil):
+	case !t.fleet.abilities(s.backend.ID).Checks && (s.loaded || why.Activity != nil):
 		return admin.CheckResult{Outcome: admin.CheckRunning}, nil
-	case !t.fleet.can[s.backend.ID].Checks:
+	case !t.fleet.abilities(s.backend.ID).Checks:
 		return admin.CheckResult{Outcome: admin.CheckNothing}, nil
 	}
 
@@ -229,10 +280,25 @@ func (t *trials) fail(ctx context.Context, s *stay, handler string, why admin.Ro
 	return t.judge.weigh(ctx, failure)
 }
 
-func (t *trials) noteVisitor(room string) {
+func (t *trials) mark(set map[string]bool, room string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.visitors[room] = true
+	set[room] = true
+}
+
+func (t *trials) noteVisitor(room string) { t.mark(t.visitors, room) }
+
+func (t *trials) hasArrived(room string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.arrived[room]
+}
+
+// vouches reports whether a room has run on a new backend for Config.Watch without a failure that counts.
+func (t *trials) vouches(room string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.passed[room] || t.watched[room]
 }
 
 func (t *trials) listVisitors() []string {

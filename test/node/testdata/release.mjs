@@ -2,11 +2,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CloseError, directoryBucket, serve } from "../../../sdk/js/backend/backend.js";
 
-const { Node, Secret, Store, Name, Version, Fault, Room, LoadMillis, HasDryRun } = JSON.parse(process.argv[2]);
-/** @param {{ name: string }} room @param {string} fault */
-const has = (room, fault) => Fault === fault && (!Room || Room === room.name);
+const { Node, Secret, Store, Name, Version, Fault, Room, Kinds, LoadMillis, HasDryRun, FunctionTimeout } = JSON.parse(process.argv[2]);
+/** @param {{ name: string, kind: string }} room @param {string} fault */
+const has = (room, fault) => Fault === fault && (!Room || Room === room.name || Room === room.kind);
+const blocking = new WeakSet();
+const nap = new Int32Array(new SharedArrayBuffer(4));
 
-serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, store: directoryBucket(Store) }, {
+const handlers = {
   async load(room) {
     await sleep(LoadMillis); // a slow load is the subject
     if (has(room, "load")) throw new Error("cannot read the save");
@@ -24,8 +26,11 @@ serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, 
       room.post("witness", "from a copy");
       room.setAlarm(Date.now());
     }
+    const loaded = Date.now();
     room.every(20, () => {
-      if (has(room, "tick") || has(room, "survived")) throw new Error("cannot tick");
+      while (has(room, "block") && blocking.has(room)) Atomics.wait(nap, 0, 0, 20);
+      const isLate = has(room, "late") && Date.now() - loaded > 1000;
+      if (has(room, "tick") || has(room, "survived") || isLate) throw new Error("cannot tick");
       if (has(room, "crash")) process.exit(1);
     });
   },
@@ -33,7 +38,9 @@ serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, 
   join(room) {
     if (has(room, "join")) throw new Error("cannot join");
   },
-  message(room, session, message) {
+  async message(room, session, message) {
+    if (String(message) === "wait" && has(room, "stuck")) await new Promise(() => {});
+    if (String(message) === "block") return void blocking.add(room);
     if (String(message) === "fail") throw new Error("cannot handle the message");
     session.send(`${Name} ${++room.data}`);
   },
@@ -49,4 +56,8 @@ serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, 
     return String(room.data);
   },
   error: (room) => has(room, "survived") ? "continue" : "reload",
-});
+};
+
+const kinds = Object.fromEntries((Kinds ?? []).map((kind) => [kind, handlers]));
+const functionTimeout = FunctionTimeout ? Number(FunctionTimeout) : undefined;
+serve({ nodes: Node, plain: true, secret: Secret, name: Name, version: Version, store: directoryBucket(Store), functionTimeout }, { ...handlers, kinds });
