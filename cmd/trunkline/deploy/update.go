@@ -17,7 +17,7 @@ import (
 const redialInterval = 6 * time.Second
 
 var (
-	gameService     = regexp.MustCompile(`^(game@.*|game-etcd|game-patroni|postgresql@.*-game|trunkline)$`)
+	gameService     = regexp.MustCompile(`^(game[@-].*|postgresql@.*-game|trunkline)$`)
 	postgresPackage = regexp.MustCompile(`^postgresql-\d+$`)
 )
 

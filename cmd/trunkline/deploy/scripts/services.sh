@@ -81,9 +81,9 @@ retire_node() {
   turn_off trunkline.service
 }
 
-# A deploy takes a host with etcd's directory for a member.
+# This is the last step, so it includes the game's minor units. A deploy takes a host with etcd's directory for a member.
 retire_etcd() {
-  turn_off game-etcd.service
+  turn_off 'game-*.timer' 'game-*.service'
   [ ! -e /var/lib/game-etcd/member ] || mv --backup=numbered -T /var/lib/game-etcd/member /var/lib/game-etcd/retired
 }
 
