@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
-// redialInterval stays below the rate at which firewalls such as ufw block SSH connections.
-const redialInterval = 6 * time.Second
+// bootPollInterval stays below the rate at which firewalls such as ufw block SSH connections.
+const bootPollInterval = 6 * time.Second
 
 var (
 	gameService     = regexp.MustCompile(`^(game[@-].*|postgresql@.*-game|trunkline)$`)
@@ -283,7 +283,7 @@ func (u *updater) restartHost(ctx context.Context, h *host, needed restart) erro
 func (h *host) awaitBoot(ctx context.Context, lastBoot string) (err error) {
 	for start := time.Now(); time.Since(start) < returnWait; {
 		h.close()
-		if !chans.Sleep(ctx, redialInterval) {
+		if !chans.Sleep(ctx, bootPollInterval) {
 			return ctx.Err()
 		}
 		if err = h.open(ctx, false); needsPrompt(err) {
