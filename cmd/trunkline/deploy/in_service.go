@@ -57,8 +57,11 @@ func (s inService) require(ctx context.Context) error {
 func (s inService) checkReleases() error {
 	return s.each(func(h *host) error {
 		isPending := slices.ContainsFunc(h.releases, func(r release) bool { return r.isPending })
-		if s.reference == nil || h.live == "" || h.live != s.reference.live || isPending || h.isMoving {
+		switch {
+		case !h.hasGame() || h.live == "" || isPending || h.isMoving:
 			return h.wrap(errors.New("the last deploy has not finished there; run 'npm run deploy' first"))
+		case h.live != s.reference.live || s.isOutdated(h):
+			return h.wrap(fmt.Errorf("it has missed a deploy or rollback; run 'npm run rollback -- --to %s' first", s.reference.live))
 		}
 		return nil
 	})
