@@ -7,12 +7,18 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/deploy"
+	"github.com/trunkline-edge/trunkline/internal/protocol/roomnames"
 )
+
+// npmScript matches the beginning of a suggested command, up to its arguments.
+var npmScript = regexp.MustCompile(`npm run [a-z-]+( --)?`)
 
 type liveStatusCommand struct {
 	gameFlag
@@ -33,8 +39,17 @@ func (c *liveStatusCommand) Run(ctx context.Context, w *cli) error {
 }
 
 func (c *liveStatusCommand) report(w *cli, s deploy.Status) error {
+	s.Problems = slices.Clone(s.Problems)
+	for i, p := range s.Problems {
+		s.Problems[i].Message, s.Problems[i].Fix = c.addFileFlag(p.Message), c.addFileFlag(p.Fix)
+	}
+
 	err := c.print(w, s, func(t io.Writer) {
 		writeRow(t, "game", "https://"+s.Domain)
+		writeRow(t, "health", formatHealth(s))
+		if s.HealthURL != "" {
+			writeRow(t, "health URL", s.HealthURL)
+		}
 		if slices.ContainsFunc(s.Hosts, func(h deploy.HostStatus) bool { return h.Error == "" }) {
 			writeGameRows(t, s)
 		}
@@ -53,10 +68,30 @@ func (c *liveStatusCommand) report(w *cli, s deploy.Status) error {
 	}
 }
 
+// addFileFlag makes the commands in a text act on this game. Without it, the fix for a staging game would change production.
+func (f gameFlag) addFileFlag(text string) string {
+	if f.File == "deploy.yaml" {
+		return text
+	}
+	return npmScript.ReplaceAllStringFunc(text, func(command string) string {
+		return strings.TrimSuffix(command, " --") + " -- --file " + quotePath(f.File, runtime.GOOS)
+	})
+}
+
+func formatHealth(s deploy.Status) string {
+	switch {
+	case s.Health != nil && !s.Health.Playable:
+		return "players cannot play"
+	case s.Health == nil, slices.ContainsFunc(s.Problems, func(p deploy.Problem) bool { return p.Code == deploy.HealthUnknown }):
+		return "unknown"
+	}
+	return "players can play"
+}
+
 func writeGameRows(t io.Writer, s deploy.Status) {
 	release := cmp.Or(s.Release, "none")
 	if s.Deploying {
-		release += " (a deploy, rollback or restore is running)"
+		release += " (a deploy or another command is changing the hosts)"
 	}
 	writeRow(t, "release", release)
 	if c := s.Cluster; c != nil {
@@ -143,7 +178,17 @@ func writeProblems(t io.Writer, problems []deploy.Problem) {
 		writeRow(t, "Nothing needs attention.")
 	}
 	for _, p := range problems {
-		_, _ = io.WriteString(t, escapeControls(fmt.Sprintf("! %s%s\n  %s\n", strings.TrimPrefix(p.Host+": ", ": "), p.Message, p.Fix)))
+		lines := []string{"! " + strings.TrimPrefix(p.Host+": ", ": ") + p.Message}
+		if len(p.Rooms) > 0 {
+			var rooms []string
+			for _, r := range p.Rooms {
+				rooms = append(rooms, roomnames.Label(r.Name, r.Room))
+			}
+			lines = append(lines, "  Rooms: "+strings.Join(rooms, ", "))
+		}
+		for _, line := range append(lines, "  "+p.Fix) {
+			_, _ = io.WriteString(t, escapeControls(strings.ReplaceAll(line, "\n", " "))+"\n")
+		}
 	}
 }
 

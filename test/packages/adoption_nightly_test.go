@@ -54,7 +54,7 @@ func upgradeLastRelease(t *testing.T, regions ...string) {
 	g.replace("server/main.ts", `storeGuard: "always", `, "") // the changelog's only step for this starter
 	g.run(commitAll)
 	g.env = append(g.env, "TRUNKLINE="+harness.Binary(t))
-	operate("status") // the new command, with the old hosts
+	g.hasProblems("health-unknown") // the new command, with the old hosts
 	g.succeeds("deploy --upgrade", "upgrading node", "Rolling out")
 	w.liveRelease()
 	bots.awaitProgress()

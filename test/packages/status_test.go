@@ -54,12 +54,12 @@ func TestDeployedGameReportsItsStatus(t *testing.T) {
 	}
 
 	host.run("systemctl stop 'game@*'")
-	harness.WaitWithin(t, time.Minute, "the backends to detach", func() bool { return problemsOf(game.status()) == "backend-down no-backend" })
+	harness.WaitWithin(t, time.Minute, "the backends to detach", func() bool { return problemsOf(game.status()) == "no-backend backend-down" })
 	host.run("systemctl stop trunkline")
-	game.hasProblems("node-down")
+	game.hasProblems("node-down health-unknown")
 
 	host.run("systemctl stop 'postgresql@*'")
-	game.hasProblems("database-down node-down")
+	game.hasProblems("database-down node-down health-unknown")
 	if strings.Contains(game.said.String(), password) {
 		t.Error("the output has the database's password")
 	}

@@ -16,8 +16,11 @@ type environment struct {
 	base      envFile   // the variables that the user's are added to; empty for those of the hosts
 }
 
+// envPathOf returns the file of variables that belongs to a deploy.yaml.
+func envPathOf(path string) string { return strings.TrimSuffix(path, filepath.Ext(path)) + ".env" }
+
 func readEnvironment(cfg Config) (*environment, error) {
-	path := strings.TrimSuffix(cfg.File, filepath.Ext(cfg.File)) + ".env"
+	path := envPathOf(cfg.File)
 	v, err := readVariables(path)
 	return &environment{path: path, variables: v}, err
 }

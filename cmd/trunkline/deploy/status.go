@@ -13,11 +13,15 @@ import (
 // Status is the state of a deployed game, and the output of 'trunkline live status --json'. Its strings may contain text from a host.
 type Status struct {
 	Domain    string    `json:"domain"`
+	HealthURL string    `json:"healthUrl,omitempty"` // for an uptime service; empty if a node is too old to have it
 	Time      time.Time `json:"time"`
 	Release   string    `json:"release,omitempty"`
-	Deploying bool      `json:"deploying"` // also set during a rollback or restore
+	Deploying bool      `json:"deploying"` // also set during any other command that changes the hosts
 	Sessions  int       `json:"sessions"`  // a player has one for each joined room
 	Rooms     int       `json:"rooms"`
+
+	// Health is the cluster's judgment of the game, or nil if no node gave one. Problems repeats its problems.
+	Health *admin.AppHealth `json:"health,omitempty"`
 
 	Hosts        []HostStatus        `json:"hosts"`
 	OtherNodes   []NodeStatus        `json:"otherNodes,omitempty"` // members whose hosts are unlisted or unreachable
@@ -28,6 +32,8 @@ type Status struct {
 	Certificates []CertificateStatus `json:"certificates"`
 
 	Problems []Problem `json:"problems"`
+
+	file *file
 }
 
 // HostStatus describes a host of deploy.yaml.
@@ -48,7 +54,8 @@ type HostStatus struct {
 	Backups       *BackupStatus `json:"backups,omitempty"`       // nil unless it makes backups
 	Disks         []Disk        `json:"disks,omitempty"`
 
-	login hostLine
+	login  hostLine
+	answer healthAnswer
 }
 
 // NodeStatus describes a node.
@@ -169,6 +176,7 @@ func summarize(file *file, surveys []*survey, now time.Time) Status {
 		}
 	}
 	s := Status{Domain: file.domain, Time: now, Backends: mergeBackends(surveys), Certificates: f.certificates()}
+	s.file, s.HealthURL, s.Health = file, f.healthURL(), mergeHealth(surveys)
 	s.Cluster, s.OtherNodes = f.describeCluster()
 	for _, b := range s.Backends {
 		s.Rooms, s.Sessions = s.Rooms+b.Rooms, s.Sessions+b.Sessions
@@ -205,7 +213,7 @@ func (v *survey) describe() HostStatus {
 		h.Error = lastLine(v.err.Error()) // ssh prints banners and warnings first
 		return h
 	}
-	h.Release, h.Restoring, h.Disks = v.live, v.isRestoring, v.disks
+	h.Release, h.Restoring, h.Disks, h.answer = v.live, v.isRestoring, v.disks, v.answer
 	h.DatabaseError, h.EtcdFails = v.databaseError, v.database.isEtcdMember && !v.hasQuorum
 	if v.isMember {
 		h.Node = v.describeNode()

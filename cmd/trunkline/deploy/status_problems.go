@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
 )
 
 const (
@@ -23,6 +25,8 @@ type Problem struct {
 	Host    string `json:"host,omitempty"`
 	Message string `json:"message"`
 	Fix     string `json:"fix"` // has a command or a link
+
+	Rooms []admin.ProblemRoom `json:"rooms,omitempty"` // examples, whose names players may have chosen
 }
 
 // diagnosis collects the problems of one Status.
@@ -51,15 +55,19 @@ func findProblems(s Status) []Problem {
 	}
 	d.checkDatabase()
 	if !s.Deploying {
-		d.checkCopies()
 		d.checkCluster()
 		for _, h := range d.reached {
 			d.checkNode(h)
 			d.checkRelease(h)
-			d.checkBackends(h)
 		}
 	}
-	d.checkServed()
+	d.checkHealth()
+	if !s.Deploying {
+		for _, h := range d.reached {
+			d.checkProcesses(h)
+		}
+		d.checkCopies()
+	}
 	for _, h := range d.reached {
 		d.checkBackups(h)
 	}
@@ -68,8 +76,20 @@ func findProblems(s Status) []Problem {
 }
 
 func (d *diagnosis) add(code, host, message, fix string) {
-	d.found = append(d.found, Problem{code, host, message, fix})
+	d.found = append(d.found, Problem{Code: code, Host: host, Message: message, Fix: fix})
 }
+
+// hostNames returns the names of the reached hosts that match.
+func (d *diagnosis) hostNames(matches func(HostStatus) bool) (names []string) {
+	for _, h := range d.reached {
+		if matches(h) {
+			names = append(names, h.Name)
+		}
+	}
+	return names
+}
+
+func (h HostStatus) isReady() bool { return h.Node != nil && h.Node.State == NodeReady }
 
 func (h HostStatus) ssh() string {
 	if h.login.port != "" {
@@ -96,9 +116,9 @@ func (d *diagnosis) checkUnreachable(h HostStatus) {
 	case h.Copy != "" && d.Database.Copies > 1:
 		fix += "see " + databaseManual + "#replace-a-database-host"
 	case h.Copy != "" || len(d.Hosts) == 1:
-		fix += "replace its line in deploy.yaml and run 'npm run restore'."
+		fix += "replace its line in " + d.file.path + " and run 'npm run restore'."
 	default:
-		fix += "replace its line in deploy.yaml and run 'npm run deploy'."
+		fix += "replace its line in " + d.file.path + " and run 'npm run deploy'."
 	}
 	d.add("host-unreachable", h.Name, "Cannot inspect the host: "+h.Error, fix)
 }
@@ -143,11 +163,11 @@ func (d *diagnosis) databaseFix() string {
 	server, isReached := d.withCopy(CopyPrimary, CopySynchronous, CopyStandby, CopyNotReplicating, CopyDown)
 	switch {
 	case d.Database == nil || d.Database.Copies == 0:
-		return "Check the database at its provider. If DATABASE_URL has changed, correct it in deploy.env and run 'npm run deploy'."
+		return "Check the database at its provider. If DATABASE_URL has changed, correct it in " + envPathOf(d.file.path) + " and run 'npm run deploy'."
 	case !isReached:
 		return "Bring back its host, or see " + backupManual + "#restore-a-deployed-game"
 	case d.Database.Copies > 1:
-		return fmt.Sprintf("A failover takes up to 45 s. After that, run '%s', and see %s#if-two-hosts-are-lost", server.command(patronictl+" list"), databaseManual)
+		return fmt.Sprintf("A failover takes up to 45 s. After that, read '%s', and see %s#if-two-hosts-are-lost", server.logs("database"), databaseManual)
 	}
 	return fmt.Sprintf("Read its log with '%s'. 'npm run deploy' starts it again.", server.logs("database"))
 }
@@ -204,7 +224,7 @@ func (d *diagnosis) checkCluster() {
 	}
 	for _, n := range d.OtherNodes {
 		if n.State == NodeDown && len(d.reached) == len(d.Hosts) { // otherwise it may be on an unreachable host
-			d.add("node-gone", "", fmt.Sprintf("Node %s is down and not in deploy.yaml, but is still a member of the cluster.", n.ID),
+			d.add("node-gone", "", fmt.Sprintf("Node %s is down and not in %s, but is still a member of the cluster.", n.ID, d.file.path),
 				"If its host is lost, remove it: npm run admin -- force-remove "+n.ID)
 		}
 	}
@@ -215,7 +235,8 @@ func (d *diagnosis) checkNode(h HostStatus) {
 	case n == nil:
 	case n.State == NodeDown:
 		d.add("node-down", h.Name, fmt.Sprintf("Node %s is not running, or does not respond.", n.ID),
-			fmt.Sprintf("Read its log with '%s', and run '%s'.", h.logs("node"), h.command("systemctl restart trunkline")))
+			fmt.Sprintf("Read its log with '%s'. 'npm run deploy' starts it again. If it hangs, run '%s'.",
+				h.logs("node"), h.command("systemctl restart trunkline")))
 	case n.ClockAheadMillis != 0:
 		d.add("clock-wrong", h.Name, fmt.Sprintf("Its clock is %v off the other nodes'.", (time.Duration(n.ClockAheadMillis)*time.Millisecond).Abs().Round(time.Second)),
 			"Synchronize it: "+h.command("timedatectl set-ntp true"))
@@ -239,40 +260,20 @@ func (d *diagnosis) checkRelease(h HostStatus) {
 	}
 }
 
-func (d *diagnosis) checkBackends(h HostStatus) {
-	if h.Node == nil || h.Node.State != NodeReady || h.Restoring || h.Unfinished != "" { // these have their own problems
+// checkProcesses compares a host's backends with its release's layout, which the cluster does not know.
+func (d *diagnosis) checkProcesses(h HostStatus) {
+	if !h.isReady() || h.Restoring || h.Unfinished != "" { // these have their own problems
 		return
 	}
-	byState := map[BackendState][]string{}
 	connected := 0
 	for _, b := range d.Backends {
 		if b.NodeID == h.Node.ID && b.Release == h.Release && b.State != BackendDown {
-			byState[b.State], connected = append(byState[b.State], b.Name), connected+1
+			connected++
 		}
 	}
-
 	if connected < h.Processes {
 		d.add("backend-down", h.Name, fmt.Sprintf("Release %s has %d of %d backends connected.", h.Release, connected, h.Processes),
 			"Find the cause with 'npm run logs'. 'npm run deploy' starts them again, and 'npm run rollback' undoes a bad release.")
-	}
-	if names := slices.Concat(byState[BackendFailed], byState[BackendDegraded]); len(names) > 0 {
-		d.add("backend-unhealthy", h.Name, "These backends take no new rooms, usually because they cannot save: "+strings.Join(names, ", "),
-			"Find the cause with 'npm run logs'.")
-	}
-	if names := byState[BackendOtherStore]; len(names) > 0 {
-		d.add("backend-unhealthy", h.Name, "These backends get no room, because their store is wrong, foreign or outdated: "+strings.Join(names, ", "),
-			"Correct DATABASE_URL. If the change is intended, run: npm run admin -- apps adopt-store "+names[0])
-	}
-}
-
-// checkServed also applies during a deploy. Draining one host is an operator's choice, but draining all stops the game.
-func (d *diagnosis) checkServed() {
-	isServed := slices.ContainsFunc(d.Backends, func(b BackendStatus) bool {
-		return b.State != BackendDown && b.State != BackendDraining && b.State != BackendOtherStore
-	})
-	isKnown := slices.ContainsFunc(d.reached, func(h HostStatus) bool { return h.Node != nil && h.Node.State == NodeReady })
-	if d.Release != "" && isKnown && !isServed {
-		d.add("no-backend", "", "No backend serves the game.", "Find the cause with 'npm run logs' and 'npm run admin -- backends'.")
 	}
 }
 
@@ -285,7 +286,7 @@ func (d *diagnosis) checkBackups(h HostStatus) {
 		d.add("backup-failed", h.Name, "The last backup failed. The host retries hourly.", "Read its log: "+h.logs("backup"))
 	case time.Duration(b.AgeSeconds)*time.Second > staleAfter:
 		d.add("backup-stale", h.Name, fmt.Sprintf("There has been no backup for %d hours.", b.AgeSeconds/3600),
-			"Find out why: "+h.command("systemctl status game-backup game-backup.timer"))
+			fmt.Sprintf("Take one with 'npm run backup -- --host %s'. 'npm run deploy' restores the schedule.", h.Name))
 	}
 }
 

@@ -16,6 +16,7 @@ func healthyStatus(roles ...CopyRole) Status {
 	now := time.Date(2027, 1, 4, 13, 0, 0, 0, time.UTC)
 	s := Status{
 		Time: now, Release: liveRelease, Cluster: &ClusterStatus{Voters: len(roles), VotersUp: len(roles)}, Database: &DatabaseStatus{},
+		Health: &admin.AppHealth{Playable: true}, file: &file{path: "deploy.yaml"},
 		Certificates: []CertificateStatus{{Certificate: admin.Certificate{Names: []string{"game.example.com"}, Expires: now.AddDate(0, 0, 8)}}},
 	}
 	for i, role := range roles {
@@ -50,6 +51,11 @@ func failQueries(s *Status) {
 			s.Hosts[i].DatabaseError = "refused"
 		}
 	}
+}
+
+// judgeAs makes the cluster's judgment one problem that stops play.
+func judgeAs(s *Status, code admin.ProblemCode) {
+	s.Health = &admin.AppHealth{Problems: []admin.Problem{{Code: code, StopsPlay: true, NextInProject: "npm run rollback"}}}
 }
 
 func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
@@ -94,9 +100,9 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"etcd down", replicated, func(s *Status) { s.Hosts[2].EtcdFails = true }, "etcd-failing@c", "logs -- --host c --source database"},
 
 		{"node down", single, func(s *Status) {
-			s.Hosts[0].Node.State, s.Cluster, s.Backends = NodeDown, nil, nil
+			s.Hosts[0].Node.State, s.Cluster, s.Backends, s.Health = NodeDown, nil, nil, nil
 			s.Hosts[0].login = hostLine{user: "admin", name: "a", port: "2222"}
-		}, "node-down@a", "ssh -p 2222 admin@a sudo systemctl restart trunkline"},
+		}, "node-down@a health-unknown", "ssh -p 2222 admin@a sudo systemctl restart trunkline"},
 		{"node not ready", three, func(s *Status) { s.Hosts[1].Node.State = NodeNotReady }, "node-not-ready@b", "admin -- --host b status"},
 		{"wrong clock", three, func(s *Status) { s.Hosts[1].Node.ClockAheadMillis = -20000 }, "clock-wrong@b", "timedatectl"},
 		{"partition", three, func(s *Status) { s.Cluster.Unreachable = []admin.NodePair{{From: "a-1", To: "c-1"}} }, "nodes-partitioned", "firewall"},
@@ -106,24 +112,27 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"never deployed", external, func(s *Status) { *s = Status{Hosts: []HostStatus{{Name: "a"}}} }, "not-deployed@a", "npm run deploy"},
 		{"missed release", three, func(s *Status) { s.Release = "20270105-120000"; s.Hosts = s.Hosts[:1] }, "release-differs@a", "Repeat"},
 		{"interrupted deploy", single, func(s *Status) { s.Hosts[0].Unfinished = "20270105-120000" }, "release-unfinished@a", "Repeat"},
-		{"interrupted restore", single, func(s *Status) { s.Hosts[0].Restoring, s.Backends = true, nil }, "restore-unfinished@a no-backend", "npm run restore"},
+		{"interrupted restore", single, func(s *Status) { s.Hosts[0].Restoring, s.Backends = true, nil; judgeAs(s, "no-backend") }, "restore-unfinished@a no-backend", "npm run restore"},
 		{"running deploy", replicated, func(s *Status) {
 			s.Deploying, s.Hosts[0].Unfinished, s.Hosts[1].Node.State, s.Hosts[1].Copy = true, "20270105-120000", NodeDown, CopyDown
 			s.Hosts[2].Release, s.Certificates[0].Expires = "", time.Time{}
 		}, "", ""},
-		{"outage during a deploy", single, func(s *Status) { s.Deploying, s.Backends = true, nil; failQueries(s) }, "database-down no-backend", ""},
+		{"outage during a deploy", single, func(s *Status) { s.Deploying, s.Backends = true, nil; failQueries(s); judgeAs(s, "no-backend") }, "database-down no-backend", ""},
 
 		{"one process missing", single, func(s *Status) { s.Hosts[0].Processes = 2 }, "backend-down@a", "npm run logs"},
-		{"only backend down", single, func(s *Status) { s.Backends[0].State = BackendDown }, "backend-down@a no-backend", ""},
-		{"backend cannot save", three, func(s *Status) { s.Backends[1].State = BackendFailed }, "backend-unhealthy@b", ""},
-		{"one store rejected", three, func(s *Status) { s.Backends[1].State = BackendOtherStore }, "backend-unhealthy@b", "apps adopt-store"},
-		{"only store rejected", single, func(s *Status) { s.Backends[0].State = BackendOtherStore }, "backend-unhealthy@a no-backend", ""},
+		{"only backend down", single, func(s *Status) { s.Backends[0].State = BackendDown; judgeAs(s, "no-backend") }, "no-backend backend-down@a", ""},
 		{"one host drained", three, func(s *Status) { s.Backends[1].State = BackendDraining }, "", ""},
-		{"all hosts drained", single, func(s *Status) { s.Backends[0].State = BackendDraining }, "no-backend", ""},
+
+		{"backend up between crashes", single, func(s *Status) { judgeAs(s, "backends-crashing") }, "backends-crashing", "npm run rollback"},
+		{"problem of a later version", single, func(s *Status) { judgeAs(s, "new"); s.Health.Playable = true }, "new", ""},
+		{"old node", single, func(s *Status) { s.Health, s.Hosts[0].answer.isTooOld = nil, true }, "health-unknown", "deploy -- --upgrade"},
+		{"one old node", three, func(s *Status) { s.Hosts[2].answer.isTooOld = true }, "health-unknown", "deploy -- --upgrade"},
+		{"no judgment", single, func(s *Status) { s.Health = nil }, "health-unknown@a", "--source node"},
+		{"no judgment during a deploy", single, func(s *Status) { s.Health, s.Deploying = nil, true }, "health-unknown", "npm run status"},
 
 		{"backup failed", single, func(s *Status) { s.Hosts[0].Backups.Failed = true }, "backup-failed@a", "logs -- --host a --source backup"},
 		{"backup a day old", single, func(s *Status) { s.Hosts[0].Backups.AgeSeconds = 26 * 3600 }, "", ""},
-		{"backup stale", single, func(s *Status) { s.Hosts[0].Backups.AgeSeconds = 37 * 3600 }, "backup-stale@a", "game-backup.timer"},
+		{"backup stale", single, func(s *Status) { s.Hosts[0].Backups.AgeSeconds = 37 * 3600 }, "backup-stale@a", "npm run backup -- --host a"},
 		{"backup unsupported", single, func(s *Status) { s.Hosts[0].Backups.Unsupported = true }, "backup-unsupported@a", "--upgrade"},
 
 		{"certificate missing", single, func(s *Status) { s.Certificates[0].Expires = time.Time{} }, "certificate-missing", ""},

@@ -23,6 +23,7 @@ type survey struct {
 
 	checks             []admin.Check
 	backends           []admin.Backend // the game's, on all hosts
+	answer             healthAnswer
 	layouts            map[string]layout
 	disks              []Disk
 	databaseError      string
@@ -76,6 +77,7 @@ func (v *survey) gather() error {
 	var list admin.BackendList
 	_ = json.Unmarshal([]byte(facts["backends"]), &list)
 	v.backends, v.hasQuorum = list.Backends, facts["quorum"] != ""
+	v.answer = parseHealth(facts["health"])
 	v.isLocked = v.isLocked || facts["locked"] != "" // a deploy may have begun or finished in between
 	role, standby, _ := strings.Cut(strings.TrimSpace(facts["copy"]), "\n")
 	v.role, v.synchronousStandby = CopyRole(role), standby

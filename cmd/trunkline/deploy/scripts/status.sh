@@ -11,8 +11,15 @@ survey_host() {
 
 # survey_services APP URL PORT runs its checks concurrently.
 survey_services() {
-  cat <(fact backends timeout 10 trunkline backends --app "$1" --json) <(fact store query_store "$2") \
+  cat <(fact backends timeout 10 trunkline backends --app "$1" --json) <(fact health ask_health "$1") <(fact store query_store "$2") \
     <(fact copy describe_copy "$3") <(fact quorum etcd_quorum) <(fact locked is_locked)
+}
+
+# ask_health APP prints the node's judgment or an error, and then the exit status. During an outage, a node takes 10 s to judge.
+ask_health() {
+  local status=0
+  timeout 20 trunkline problems --app "$1" --json 2>&1 || status=$?
+  printf '\n%d\n' "$status"
 }
 
 # Trying the lock would make a rollback fail at that moment, so this looks for its holder. /proc/locks omits it in a container.
