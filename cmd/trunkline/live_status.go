@@ -56,6 +56,12 @@ func (c *liveStatusCommand) report(w *cli, s deploy.Status) error {
 		writeRow(t)
 		writeHostTable(t, s)
 		writeRow(t)
+		if len(s.Weaknesses) > 0 {
+			for _, weakness := range s.Weaknesses {
+				writeRow(t, weakness)
+			}
+			writeRow(t)
+		}
 		writeProblems(t, s.Problems)
 	})
 	switch n := len(s.Problems); {

@@ -18,7 +18,8 @@ func TestLiveStatusFitsOneScreen(t *testing.T) {
 	}
 	s := deploy.Status{
 		Domain: "game.example.com", Time: now, Release: "20270104-120000", Sessions: 12, Rooms: 1,
-		Health: &admin.AppHealth{}, HealthURL: "https://game.example.com/health",
+		Weaknesses: []string{"It needs three hosts."},
+		Health:     &admin.AppHealth{}, HealthURL: "https://game.example.com/health",
 		Hosts: []deploy.HostStatus{
 			{
 				Name: "one", Region: "fra", Node: &deploy.NodeStatus{ID: "fra-1", State: deploy.NodeReady, Version: "0.8.0"}, Copy: deploy.CopyPrimary,
@@ -51,6 +52,8 @@ HOST  REGION  NODE   STATE        VERSION  BACKENDS          DATABASE  FREE DISK
 one   fra     fra-1  ready        0.8.0    1 draining, 2 up  primary   10.0 GiB (25%)
 two   iad     -      unreachable  -        -                 unknown   -
 -     -       iad-1  down         -        -                 -         -
+
+It needs three hosts.
 
 ! two: It says \x1b[2J.
   Try ssh.

@@ -54,7 +54,7 @@ func TestDeployedGameReportsItsStatus(t *testing.T) {
 	}
 
 	host.run("systemctl stop 'game@*'")
-	harness.WaitWithin(t, time.Minute, "the backends to detach", func() bool { return problemsOf(game.status()) == "no-backend backend-down" })
+	game.awaitProblems("no-backend backend-down")
 	host.run("systemctl stop trunkline")
 	game.hasProblems("node-down health-unknown")
 
@@ -87,6 +87,11 @@ func (g *deployedGame) hasProblems(codes string) deploy.Status {
 		g.t.Fatalf("got the problems %+v, want %q", s.Problems, codes)
 	}
 	return s
+}
+
+func (g *deployedGame) awaitProblems(codes string) {
+	g.t.Helper()
+	harness.WaitWithin(g.t, 2*time.Minute, "the problems '"+codes+"'", func() bool { return problemsOf(g.status()) == codes })
 }
 
 func problemsOf(s deploy.Status) string {

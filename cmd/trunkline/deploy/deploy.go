@@ -13,7 +13,7 @@
 //	host.go        one host: its line, its session and its facts
 //	connect.go     opening the sessions, and skipping the hosts that are down
 //	lock.go        the frame of every command that changes the hosts
-//	status.go      the state of a live game, which status_survey.go gathers and status_problems.go judges
+//	status.go      the state of a live game, which status_survey.go gathers and the other status_*.go judge
 //	fleet.go       all hosts, and the checks that compare them
 //	drops.go       the check that the file still has all parts of the game
 //	network.go     the DNS records and ports that the game needs

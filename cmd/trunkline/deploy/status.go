@@ -32,6 +32,8 @@ type Status struct {
 	Certificates []CertificateStatus `json:"certificates"`
 
 	Problems []Problem `json:"problems"`
+	// Weaknesses are sentences about the failures that the game does not survive, because its file has too few hosts or copies.
+	Weaknesses []string `json:"weaknesses"`
 
 	file *file
 }
@@ -44,18 +46,22 @@ type HostStatus struct {
 
 	Node       *NodeStatus `json:"node,omitempty"` // nil until a deploy has set it up
 	Release    string      `json:"release,omitempty"`
+	Outdated   bool        `json:"outdated,omitempty"`          // it has missed a deploy or rollback
 	Processes  int         `json:"processes,omitempty"`         // how many backends Release should have here
 	Unfinished string      `json:"unfinishedRelease,omitempty"` // begun by a deploy or rollback, but not published
 	Restoring  bool        `json:"restoring,omitempty"`
 
 	Copy          CopyRole      `json:"databaseCopy,omitempty"`
+	Standby       string        `json:"standbyState,omitempty"`  // why its copy is not replicating: one of the values of standbyState
 	DatabaseError string        `json:"databaseError,omitempty"` // why it cannot query the database
-	EtcdFails     bool          `json:"etcdFails,omitempty"`     // its member is down or has no quorum
-	Backups       *BackupStatus `json:"backups,omitempty"`       // nil unless it makes backups
+	EtcdMember    bool          `json:"etcdMember,omitempty"`
+	EtcdFails     bool          `json:"etcdFails,omitempty"` // its member is down or has no quorum
+	Backups       *BackupStatus `json:"backups,omitempty"`   // nil unless it makes backups
 	Disks         []Disk        `json:"disks,omitempty"`
 
-	login  hostLine
-	answer healthAnswer
+	login   hostLine
+	answer  healthAnswer
+	servers []endpoint // of the database, as its backends know them
 }
 
 // NodeStatus describes a node.
@@ -163,7 +169,7 @@ func ReadStatus(ctx context.Context, path string) (Status, error) {
 		return Status{}, err
 	}
 	s := summarize(f, surveyHosts(ctx, f), time.Now().UTC().Truncate(time.Second))
-	s.Problems = findProblems(s)
+	s.Problems, s.Weaknesses = findProblems(s), findWeaknesses(s)
 	return s, ctx.Err()
 }
 
@@ -186,8 +192,10 @@ func summarize(file *file, surveys []*survey, now time.Time) Status {
 	}
 
 	var servers []endpoint // of the deploy's own database
-	if released := f.where(func(h *host) bool { return h.live != "" }).hosts; len(released) > 0 {
-		reference := slices.MaxFunc(released, func(a, b *host) int { return cmp.Compare(a.serial, b.serial) })
+	released := f.where(func(h *host) bool { return h.live != "" })
+	released.chooseReference()
+	reference := released.reference
+	if reference != nil {
 		s.Release = reference.live
 		if store, found, _ := recordedStore(reference); found { // each host reports an invalid URL
 			if store.isOwn() {
@@ -199,8 +207,13 @@ func summarize(file *file, surveys []*survey, now time.Time) Status {
 
 	for _, v := range surveys {
 		h := v.describe()
-		if slices.Contains(servers, v.databaseEndpoint()) {
-			h.Copy = v.copyRole(surveys)
+		if h.Release != "" && reference != nil {
+			// Only the comparison covers a cluster that is too old to record its current nodes.
+			h.Outdated = f.isOutdated(v.host) || v.live != reference.live || v.serial != reference.serial
+		}
+		isUnknownCopy := len(servers) > 0 && v.err == nil && v.database.runsPatroni
+		if slices.Contains(servers, v.databaseEndpoint()) || isUnknownCopy {
+			h.Copy, h.Standby = v.copyRole(surveys), string(v.standby)
 		}
 		s.Hosts, s.Deploying = append(s.Hosts, h), s.Deploying || v.isLocked
 	}
@@ -215,6 +228,10 @@ func (v *survey) describe() HostStatus {
 	}
 	h.Release, h.Restoring, h.Disks, h.answer = v.live, v.isRestoring, v.disks, v.answer
 	h.DatabaseError, h.EtcdFails = v.databaseError, v.database.isEtcdMember && !v.hasQuorum
+	h.EtcdMember = v.database.isEtcdMember
+	if store, _, err := recordedStore(v.host); err == nil {
+		h.servers = store.endpoints()
+	}
 	if v.isMember {
 		h.Node = v.describeNode()
 	}

@@ -66,7 +66,7 @@ func findProblems(s Status) []Problem {
 		for _, h := range d.reached {
 			d.checkProcesses(h)
 		}
-		d.checkCopies()
+		d.checkRedundancy()
 	}
 	for _, h := range d.reached {
 		d.checkBackups(h)
@@ -172,31 +172,6 @@ func (d *diagnosis) databaseFix() string {
 	return fmt.Sprintf("Read its log with '%s'. 'npm run deploy' starts it again.", server.logs("database"))
 }
 
-// checkCopies finds what would keep a replicated database from failing over.
-func (d *diagnosis) checkCopies() {
-	primary, hasPrimary := d.withCopy(CopyPrimary)
-	isReplicated := d.Database != nil && d.Database.Copies > 1
-	for _, h := range d.reached {
-		if h.EtcdFails {
-			d.add("etcd-failing", h.Name, "Its etcd member is down or has no quorum. A failover needs two of the three.",
-				"Read its log: "+h.logs("database"))
-		}
-		switch {
-		case isReplicated && h.Copy == CopyDown:
-			d.add("copy-down", h.Name, "Its copy of the database does not respond.", "Read its log: "+h.logs("database"))
-		case h.Copy == CopyNotReplicating && hasPrimary:
-			d.add("copy-not-replicating", h.Name, "Its copy of the database is not replicating.",
-				fmt.Sprintf("Read its log with '%s'. To copy the database again, run '%s'.", h.logs("database"), h.command(patronictl+" reinit game --force "+h.nodeID())))
-		}
-	}
-
-	_, hasStandby := d.withCopy(CopySynchronous)
-	if isReplicated && hasPrimary && !hasStandby {
-		d.add("no-standby", "", "The database has no synchronous standby on a reachable host, so it may not survive the loss of "+primary.Name+".",
-			"Bring back the standby, and check with: "+primary.command(patronictl+" list"))
-	}
-}
-
 func (h HostStatus) nodeID() string {
 	if h.Node == nil {
 		return ""
@@ -251,18 +226,20 @@ func (d *diagnosis) checkRelease(h HostStatus) {
 		d.add("restore-unfinished", h.Name, "A restore is unfinished.", "Repeat it: npm run restore -- BACKUP")
 	case h.Node == nil || h.Release == "":
 		d.add("not-deployed", h.Name, "The game is not deployed on this host.", "Run 'npm run deploy'.")
+	case h.Outdated && len(d.hostNames(func(h HostStatus) bool { return h.Release != "" && !h.Outdated })) == 0:
+		d.add("release-differs", h.Name, "The host has missed a deploy or rollback, and no reachable host has the live release.",
+			"Bring back a host that has it. If those are lost, replace their lines in "+d.file.path+" and run 'npm run deploy'.")
+	case h.Outdated:
+		d.add("release-differs", h.Name, "The host has missed a deploy or rollback.", "Bring it up to date: npm run rollback -- --to "+d.Release)
 	case h.Unfinished != "":
 		d.add("release-unfinished", h.Name, fmt.Sprintf("The switch to release %s was interrupted or has failed.", h.Unfinished),
 			"Repeat that 'npm run deploy' or 'npm run rollback'.")
-	case h.Release != d.Release:
-		d.add("release-differs", h.Name, fmt.Sprintf("The host has release %s, but %s is live.", h.Release, d.Release),
-			"Repeat the last 'npm run deploy' or 'npm run rollback'.")
 	}
 }
 
 // checkProcesses compares a host's backends with its release's layout, which the cluster does not know.
 func (d *diagnosis) checkProcesses(h HostStatus) {
-	if !h.isReady() || h.Restoring || h.Unfinished != "" { // these have their own problems
+	if !h.isReady() || h.Restoring || h.Outdated || h.Unfinished != "" { // these have their own problems
 		return
 	}
 	connected := 0

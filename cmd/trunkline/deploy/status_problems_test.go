@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"net/netip"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,16 +20,22 @@ func healthyStatus(roles ...CopyRole) Status {
 		Health: &admin.AppHealth{Playable: true}, file: &file{path: "deploy.yaml"},
 		Certificates: []CertificateStatus{{Certificate: admin.Certificate{Names: []string{"game.example.com"}, Expires: now.AddDate(0, 0, 8)}}},
 	}
+	var servers []endpoint
 	for i, role := range roles {
 		name := string(rune('a' + i))
 		s.Hosts = append(s.Hosts, HostStatus{
 			Name: name, Node: &NodeStatus{ID: name + "-1", State: NodeReady}, Release: liveRelease, Processes: 1, Copy: role,
-			Backups: &BackupStatus{AgeSeconds: 60}, Disks: []Disk{{"/", 20 << 30, 3 << 30, 1000, 500}}, login: hostLine{user: "root", name: name},
+			Backups: &BackupStatus{AgeSeconds: 60}, Disks: []Disk{{"/", 20 << 30, 3 << 30, 1000, 500}},
+			login: hostLine{user: "root", name: name, address: netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})},
 		})
 		s.Backends = append(s.Backends, BackendStatus{Name: liveRelease + "-" + name + "-1", Release: liveRelease, NodeID: name + "-1", State: BackendUp})
 		if role != "" {
 			s.Database.Copies++
+			servers = append(servers, s.Hosts[i].login.databaseEndpoint())
 		}
+	}
+	for i := range s.Hosts {
+		s.Hosts[i].servers, s.Hosts[i].EtcdMember = servers, len(servers) > 1 && i < voterCount
 	}
 	return s
 }
@@ -58,9 +65,15 @@ func judgeAs(s *Status, code admin.ProblemCode) {
 	s.Health = &admin.AppHealth{Problems: []admin.Problem{{Code: code, StopsPlay: true, NextInProject: "npm run rollback"}}}
 }
 
+// stallStandby stops the replication to host b.
+func stallStandby(role CopyRole, state standbyState) func(*Status) {
+	return func(s *Status) { s.Hosts[1].Copy, s.Hosts[1].Standby = role, string(state) }
+}
+
 func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 	single, external := []CopyRole{CopyPrimary}, []CopyRole{""}
 	three, replicated := []CopyRole{CopyPrimary, "", ""}, []CopyRole{CopyPrimary, CopySynchronous, ""}
+	five := []CopyRole{CopyPrimary, CopySynchronous, "", "", ""}
 	for _, c := range []struct {
 		name      string
 		roles     []CopyRole
@@ -74,10 +87,10 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"backups off", single, func(s *Status) { s.Hosts[0].Backups = nil }, "", ""},
 
 		{"only host down", external, func(s *Status) { loseHost(s, 0) }, "host-unreachable@a", "npm run restore"},
-		{"plain host down", three, func(s *Status) { loseHost(s, 2) }, "host-unreachable@c", "npm run deploy"},
-		{"database's host down", three, func(s *Status) { loseHost(s, 0); failQueries(s) }, "host-unreachable@a database-down", "#restore-a-deployed-game"},
-		{"standby's host down", replicated, func(s *Status) { loseHost(s, 1) }, "host-unreachable@b no-standby", "#replace-a-database-host"},
-		{"two hosts down", three, func(s *Status) { loseHost(s, 1); loseHost(s, 2) }, "host-unreachable@b host-unreachable@c no-quorum", "#recover-from-lost-quorum"},
+		{"plain host down", three, func(s *Status) { loseHost(s, 2) }, "host-unreachable@c too-few-voters", "npm run deploy"},
+		{"database's host down", three, func(s *Status) { loseHost(s, 0); failQueries(s) }, "host-unreachable@a database-down too-few-voters", "#restore-a-deployed-game"},
+		{"standby's host down", replicated, func(s *Status) { loseHost(s, 1) }, "host-unreachable@b no-standby too-few-etcd-members too-few-voters", "#replace-a-database-host"},
+		{"two hosts down", three, func(s *Status) { loseHost(s, 1); loseHost(s, 2) }, "host-unreachable@b host-unreachable@c no-quorum no-spare-backend", "#recover-from-lost-quorum"},
 		{
 			"all hosts down", three, func(s *Status) { loseHost(s, 0); loseHost(s, 1); loseHost(s, 2); s.Database, s.Hosts[0].Copy = nil, "" },
 			"host-unreachable@a host-unreachable@b host-unreachable@c", "'ssh root@a'",
@@ -95,9 +108,28 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 			"no primary", replicated, func(s *Status) { failQueries(s); s.Hosts[0].Copy, s.Hosts[1].Copy = CopyDown, CopyNotReplicating },
 			"database-down copy-down@a", "#if-two-hosts-are-lost",
 		},
-		{"standby stuck", replicated, func(s *Status) { s.Hosts[1].Copy = CopyNotReplicating }, "copy-not-replicating@b no-standby", "reinit game --force b-1"},
-		{"standby catching up", replicated, func(s *Status) { s.Hosts[1].Copy = CopyStandby }, "no-standby", "patronictl"},
-		{"etcd down", replicated, func(s *Status) { s.Hosts[2].EtcdFails = true }, "etcd-failing@c", "logs -- --host c --source database"},
+		{"standby partitioned", replicated, stallStandby(CopyNotReplicating, standbyPartitioned), "copy-not-replicating@b no-standby", "ports 7432 to 7435"},
+		{"standby stale", replicated, stallStandby(CopyNotReplicating, standbyStale), "copy-not-replicating@b no-standby", "copies the database again"},
+		{"former primary stale", replicated, stallStandby(CopyDown, standbyStale), "copy-down@b no-standby", "copies the database again"},
+		{"former primary stopped", replicated, stallStandby(CopyDown, standbyPartitioned), "copy-down@b no-standby", "Read its log"},
+		{"standby diverged", replicated, stallStandby(CopyNotReplicating, standbyDiverged), "copy-not-replicating@b no-standby", "do not delete"},
+		{"standby catching up", replicated, func(s *Status) { s.Hosts[1].Copy = CopyStandby }, "no-standby", "npm run deploy"},
+		{"etcd down", replicated, func(s *Status) { s.Hosts[2].EtcdFails = true }, "etcd-failing@c too-few-etcd-members", "logs -- --host c --source database"},
+
+		{"etcd has shrunk", replicated, func(s *Status) { s.Hosts[2].EtcdMember = false }, "too-few-etcd-members", "npm run deploy"},
+		{"third host removed", replicated[:2], func(*Status) {}, "too-few-etcd-members", "Add one to deploy.yaml"},
+		{"standby not set up", three, func(s *Status) { s.file.copies = make([]hostLine, 2) }, "no-standby too-few-etcd-members", "npm run deploy"},
+		{"backends lack a copy", replicated, func(s *Status) { s.Hosts[2].servers = s.Hosts[2].servers[:1] }, "copy-not-known@b", "npm run deploy"},
+		{"one voter of three nodes", three, func(s *Status) { s.Cluster.Voters, s.Cluster.VotersUp = 1, 1 }, "too-few-voters", ""},
+		{"one voter of two nodes", three[:2], func(s *Status) { s.Cluster.Voters, s.Cluster.VotersUp = 1, 1 }, "", ""},
+		{"one of five hosts down", five, func(s *Status) { loseHost(s, 4) }, "host-unreachable@e", ""},
+		{"two of five hosts down", five, func(s *Status) { loseHost(s, 3); loseHost(s, 4) }, "host-unreachable@d host-unreachable@e too-few-voters", "Bring back"},
+		{
+			"one host takes rooms", three, func(s *Status) {
+				s.Backends[1].State, s.Backends[2].State = BackendDraining, BackendDegraded
+				s.Backends = append(s.Backends, s.Backends[0])
+			}, "no-spare-backend", "admin -- backends",
+		},
 
 		{"node down", single, func(s *Status) {
 			s.Hosts[0].Node.State, s.Cluster, s.Backends, s.Health = NodeDown, nil, nil, nil
@@ -110,7 +142,14 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 		{"unlisted node down", three, func(s *Status) { s.OtherNodes = []NodeStatus{{ID: "x-1", State: NodeDown}} }, "node-gone", "force-remove x-1"},
 
 		{"never deployed", external, func(s *Status) { *s = Status{Hosts: []HostStatus{{Name: "a"}}} }, "not-deployed@a", "npm run deploy"},
-		{"missed release", three, func(s *Status) { s.Release = "20270105-120000"; s.Hosts = s.Hosts[:1] }, "release-differs@a", "Repeat"},
+		{
+			"missed release", three, func(s *Status) {
+				s.Hosts[1].Outdated, s.Hosts[1].Release, s.Backends[1].State = true, "20270101-120000", BackendDown
+			},
+			"release-differs@b", "npm run rollback -- --to " + liveRelease,
+		},
+		{"down during a deploy", three, func(s *Status) { s.Hosts[1].Outdated, s.Hosts[1].Unfinished = true, "20270105-120000" }, "release-differs@b", "--to"},
+		{"no host has the live release", single, func(s *Status) { s.Hosts[0].Outdated = true }, "release-differs@a", "Bring back a host"},
 		{"interrupted deploy", single, func(s *Status) { s.Hosts[0].Unfinished = "20270105-120000" }, "release-unfinished@a", "Repeat"},
 		{"interrupted restore", single, func(s *Status) { s.Hosts[0].Restoring, s.Backends = true, nil; judgeAs(s, "no-backend") }, "restore-unfinished@a no-backend", "npm run restore"},
 		{"running deploy", replicated, func(s *Status) {
@@ -150,9 +189,31 @@ func TestProblemsAreFoundAndHaveAFix(t *testing.T) {
 					t.Errorf("the fix of %s has no command or link: %s", p.Code, p.Fix)
 				}
 			}
+			if strings.Contains(fixes, "patronictl") {
+				t.Errorf("a fix bypasses the deploy's checks: %s", fixes)
+			}
 			if got := strings.Join(codes, " "); got != c.want || !strings.Contains(fixes, c.fix) {
 				t.Errorf("got %q, want %q and the fix %q in:\n%s", got, c.want, c.fix, fixes)
 			}
 		})
+	}
+}
+
+func TestStatusSaysWhatAHealthyGameDoesNotSurvive(t *testing.T) {
+	for _, c := range []struct {
+		roles []CopyRole
+		want  string
+	}{
+		{[]CopyRole{CopyPrimary}, `^[^\n]*its only host\.$`},
+		{[]CopyRole{"", ""}, `^[^\n]*needs three for that\.$`},
+		{[]CopyRole{CopyPrimary, ""}, `needs three.*\n.*loss of a, which has the only copy`},
+		{[]CopyRole{"", CopyPrimary, ""}, `^[^\n]*loss of b, which has the only copy of the database\.$`},
+		{[]CopyRole{"", "", ""}, `^$`},
+		{[]CopyRole{CopyPrimary, CopySynchronous, ""}, `^$`},
+	} {
+		got := strings.Join(findWeaknesses(healthyStatus(c.roles...)), "\n")
+		if !regexp.MustCompile(c.want).MatchString(got) {
+			t.Errorf("%q: got %q, want %s", c.roles, got, c.want)
+		}
 	}
 }

@@ -27,8 +27,9 @@ type survey struct {
 	layouts            map[string]layout
 	disks              []Disk
 	databaseError      string
-	role               CopyRole // empty unless its PostgreSQL responds
-	synchronousStandby string   // a node ID
+	role               CopyRole     // empty unless its PostgreSQL responds
+	synchronousStandby string       // a node ID
+	standby            standbyState // empty unless Patroni runs a copy that is not replicating
 }
 
 // surveyHosts handles each host on its own, so that one that is down or broken does not fail the others.
@@ -41,6 +42,9 @@ func surveyHosts(ctx context.Context, f *file) (surveys []*survey) {
 			v.err = cmp.Or(v.resolve(ctx), v.down) // the address tells whether an unreachable host has a copy of the database
 			if v.err == nil {
 				v.err = v.withinLimit(v.gather)
+			}
+			if v.err == nil {
+				v.err = v.withinLimit(v.examineStandby)
 			}
 		})
 		return false
@@ -88,6 +92,13 @@ func (v *survey) gather() error {
 		v.databaseError = parseStoreError(facts["store"])
 	}
 	return nil
+}
+
+func (v *survey) examineStandby() (err error) {
+	if v.database.runsPatroni && v.role != CopyPrimary && v.role != CopyStandby {
+		v.standby, err = v.standbyState()
+	}
+	return err
 }
 
 // parseStoreError shortens the output of query_store, whose advice is about the flags of another command.

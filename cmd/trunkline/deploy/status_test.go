@@ -63,6 +63,69 @@ func TestSummaryMergesTheHostsReports(t *testing.T) {
 	}
 }
 
+// deployedSurveys returns the reports of four hosts that have the live release, and a database on the first.
+func deployedSurveys(t *testing.T) (*file, []*survey) {
+	f := fleetWith(t, "")
+	var surveys []*survey
+	for i, h := range f.hosts {
+		h.nodeID, h.isMember, h.live, h.serial, h.releases = fmt.Sprint("n", i), true, liveRelease, 2, []release{{name: liveRelease}}
+		h.env = "DATABASE_URL=postgres://game:hunter2@192.0.2.1:7432/game\n"
+		h.status.Status = admin.Status{NodeID: h.nodeID, Ready: true}
+		surveys = append(surveys, &survey{host: h})
+	}
+	surveys[0].role = CopyPrimary
+	return f.file, surveys
+}
+
+func TestHostThatMissedADeployIsOutdated(t *testing.T) {
+	for _, c := range []struct {
+		name, live string // of the first host
+		serial     int
+		current    []string
+		want       bool
+	}{
+		{"current", liveRelease, 2, []string{"n0", "n1", "n2", "n3"}, false},
+		{"current without a record", liveRelease, 2, nil, false},
+		{"skipped by a deploy that failed", liveRelease, 2, []string{"n1", "n2", "n3"}, true},
+		{"alone in publishing a release", "20270105-120000", 3, []string{"n1", "n2", "n3"}, true},
+		{"missed a deploy without a record", "20270101-120000", 1, nil, true},
+		{"missed a deploy and its rollback without a record", liveRelease, 1, nil, true},
+	} {
+		f, surveys := deployedSurveys(t)
+		surveys[0].live, surveys[0].serial = c.live, c.serial
+		for _, v := range surveys {
+			v.status.CurrentNodes = c.current
+		}
+		if s := summarize(f, surveys, time.Now()); s.Hosts[0].Outdated != c.want || s.Hosts[1].Outdated || s.Release != liveRelease {
+			t.Errorf("%s: got release %s and the hosts %+v", c.name, s.Release, s.Hosts[:2])
+		}
+	}
+}
+
+func TestCopyThatTheBackendsDoNotKnowIsReported(t *testing.T) {
+	f, surveys := deployedSurveys(t)
+	surveys[0].synchronousStandby = "n1"
+	surveys[1].role, surveys[1].database.runsPatroni = CopyStandby, true
+	unknown := func() (hosts []string) {
+		for _, p := range findProblems(summarize(f, surveys, time.Now())) {
+			if p.Code == "copy-not-known" {
+				hosts = append(hosts, p.Host)
+			}
+		}
+		return hosts
+	}
+	if got := unknown(); !slices.Equal(got, []string{surveys[1].name}) {
+		t.Errorf("before the release, got %q", got)
+	}
+
+	for _, v := range surveys {
+		v.env = envFile("DATABASE_URL=" + ownDatabase(surveys[0].host, surveys[1].host).urlFor(v.host).String() + "\n")
+	}
+	if got := unknown(); len(got) > 0 {
+		t.Errorf("after the release, got %q", got)
+	}
+}
+
 func TestDisksAreListedOnce(t *testing.T) {
 	got := parseDisks("1B-blocks Avail Inodes IFree Mounted on\n 100 20 50 5 /\n 100 19 50 5 /\n 900 -4 - - /mnt/my data\n")
 	if want := []Disk{{"/", 100, 20, 50, 5}, {"/mnt/my data", 900, 0, 0, 0}}; !slices.Equal(got, want) {
