@@ -305,7 +305,15 @@ groups:
           runbook: docs/operations/alerts.md#trunklinemetricsleftout
   - name: trunkline-store
     rules:
-      # The next two need node_exporter on the hosts of 'npm run deploy', under any job. The delay leaves time for one hourly retry.
+      # These need node_exporter on the hosts of 'npm run deploy', under any job. The first delay outlasts a standby's reboot.
+      - alert: TrunklineNoStandby
+        expr: game_database_synchronous_standbys == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The database on {{ $labels.instance }} has no synchronous standby, so it cannot fail over.
+          runbook: docs/operations/alerts.md#trunklinenostandby
+      # The delay leaves time for one hourly retry.
       - alert: TrunklineBackupFailed
         expr: game_backup_unfinished == 1
         for: 2h

@@ -207,6 +207,17 @@ tests:
           - {labels: '{alertname="TrunklineAppProblem",app="room",code="rooms-quarantined"}', value: 1}
       - {expr: *firing, eval_time: 5m, exp_samples: []}
 
+  - name: a standby that is lost, one that reboots, and a switchover
+    interval: 1m
+    input_series:
+      - {series: 'game_database_synchronous_standbys{job="node",instance="alone"}', values: 1 0x24}
+      - {series: 'game_database_synchronous_standbys{job="node",instance="rebooted"}', values: 1 0x5 1x18}
+      - {series: 'game_database_synchronous_standbys{job="node",instance="demoted"}', values: 1 0 stale}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 25m
+        exp_samples: [{labels: '{alertname="TrunklineNoStandby",instance="alone"}', value: 1}]
+
   - name: backups that keep failing, succeed at the retry, have stopped, and catch up after a long shutdown
     interval: 5m
     input_series:
