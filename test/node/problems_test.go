@@ -226,7 +226,7 @@ func testJudgedGame(t *testing.T, test func(*testing.T, *judgedGame)) {
 	bubble.Test(t, func(t *testing.T) { test(t, startJudgedGame(t)) })
 }
 
-// Rule 38.15: While most rooms of one kind are unusable, every node says that players cannot play, until a deploy ends that.
+// Rule 38.19: While most rooms of one kind are unusable, every node says that players cannot play, until a deploy ends that.
 func TestMatchesThatCrashStopPlayUntilARollback(t *testing.T) {
 	testJudgedGame(t, func(t *testing.T, g *judgedGame) {
 		g.fill("profile", 10)
@@ -247,7 +247,7 @@ func TestMatchesThatCrashStopPlayUntilARollback(t *testing.T) {
 	})
 }
 
-// Proves rule 38.15.
+// Proves rule 38.19.
 func TestFailedMigrationStopsPlayUntilARollback(t *testing.T) {
 	testJudgedGame(t, func(t *testing.T, g *judgedGame) {
 		g.fill("profile", 10)
@@ -264,7 +264,7 @@ func TestFailedMigrationStopsPlayUntilARollback(t *testing.T) {
 	})
 }
 
-// Proves rule 38.15.
+// Proves rule 38.19.
 func TestRejectedJoinsStopPlay(t *testing.T) {
 	testJudgedGame(t, func(t *testing.T, g *judgedGame) {
 		g.deploy("join panics", "match:")
@@ -407,7 +407,7 @@ func TestStrangerCannotStopPlay(t *testing.T) {
 	})
 }
 
-// Proves rule 38.15.
+// Proves rule 38.19.
 func TestMatchesThatHangStopPlayWhileProfilesWork(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node")
