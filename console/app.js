@@ -19,6 +19,7 @@ import { networkReminder } from "./network.js";
 import * as overview from "./overview.js";
 import * as people from "./people.js";
 import * as play from "./playground.js";
+import { outageReminder } from "./problems.js";
 import * as quality from "./quality.js";
 import { VIEW_PARAMETERS } from "./range.js";
 import * as room from "./room.js";
@@ -132,6 +133,7 @@ function draw() {
       h("b", "Trunkline"),
       viewer && [h("nav", Object.entries(MENU).filter(canOpen).map(menuLink)), appSelector(viewer)],
       networkReminder(live?.network),
+      live && state.connected && outageReminder(),
       live && clusterHealth(),
       viewer?.loggedIn && h("button.compact", { onclick: logOut }, "Log out")),
     h("div.banners", banner("alert", "div.alert.row.bad", "alert"), banner("notice", "div.notice.row", "status"), drainProgress()),

@@ -54,14 +54,16 @@ function openStream() {
     events = events.concat(live.events).slice(-MAX_EVENTS);
     schedule(retryLater, MAX_SILENCE);
     update({ live: { ...live, samples, events }, connected: true });
-    learnApps(live.backends);
+    learnApps(live);
   };
 }
 
-/** Reloads the viewer's apps if a backend belongs to a new one, so that the pages have its name. */
-async function learnApps(backends) {
-  const isKnown = ({ appId }) => state.viewer.apps.some((app) => app.appId === appId);
-  if (backends.every(isKnown)) return;
+/** Reloads the viewer's apps if one is new or may have been deleted. */
+async function learnApps({ backends, health }) {
+  const { apps } = state.viewer;
+  const isKnown = ({ appId }) => apps.some((app) => app.appId === appId);
+  const mayBeDeleted = !state.app && apps.length > health.length;
+  if ([...backends, ...health].every(isKnown) && !mayBeDeleted) return;
   const viewer = await request("GET", "viewer").catch(() => undefined); // the next event tries again
-  if (viewer && state.viewer) update({ viewer });
+  if (viewer) update({ viewer });
 }

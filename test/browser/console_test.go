@@ -45,6 +45,7 @@ func TestConsole(t *testing.T) {
 	t.Run("alarm", func(t *testing.T) { testAlarmOfARoom(t, browser) })
 	t.Run("failed handler and gone backend", func(t *testing.T) { testFailedHandlerAndGoneBackend(t, browser) })
 	t.Run("failing room and orderly stop", func(t *testing.T) { testFailingRoomAndOrderlyStop(t, browser) })
+	t.Run("one of two apps without a backend", func(t *testing.T) { testAppWithoutBackend(t, browser) })
 	t.Run("ticks and errors", func(t *testing.T) { testTicksAndErrors(t, browser) })
 	t.Run("eight tabs", func(t *testing.T) { testEightTabs(t, browser, node) })
 	t.Run("overview and dev actions", func(t *testing.T) { testOverviewWithBots(t, browser) })
@@ -63,7 +64,7 @@ func testRoomAndDisconnects(t *testing.T, browser *harness.Browser, node *harnes
 	tab := browser.OpenWindow(t, consoleURL(node, ""))
 	tab.WaitText(".room-tiles a", room+" 2")
 	tab.WaitUntil(`!$(".backend button")`) // dev actions need --bots
-	tab.WaitText(".problems", "All backends are healthy")
+	tab.WaitText(".problems .good", "Players can play")
 	tab.WaitText(".figure", "Messages a second")
 	tab.WaitText("h2", "Traffic · per minute")
 	tab.WaitUntil(`!$(".map")`)
@@ -141,7 +142,7 @@ func testFailedHandlerAndGoneBackend(t *testing.T, browser *harness.Browser) {
 	checkFitsPhone(tab)
 	tab.Click("nav a", "Overview")
 	tab.WaitText(".room-tiles a", "backend gone")
-	for _, problem := range []string{"No backend is attached", "Room duel: backend gone.", `Room duel: the handler "message" failed`} {
+	for _, problem := range []string{"Players cannot play. No backend is connected.", `Room duel: the handler "message" failed`} {
 		tab.WaitText(".problems p", problem)
 	}
 	checkFitsPhone(tab)
@@ -189,7 +190,8 @@ func testTicksAndErrors(t *testing.T, browser *harness.Browser) {
 	tab.WaitUntil(rate + `.matches(".bad")`)
 	app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "late", Token: app.IssueToken(t, node, "bob")})
 	tab.Click("nav a", "Overview")
-	tab.WaitText(".problems", "Room late: waiting, because the backend is loading the room.")
+	tab.Click(".room-tiles a.bad", "late 1 waiting")
+	tab.WaitText("p.bad", "This room is waiting: the backend is loading the room.")
 }
 
 // Chromium allows six connections per host, so the seventh tab loads only if hidden tabs close their streams.
