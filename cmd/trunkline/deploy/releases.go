@@ -133,6 +133,9 @@ func (r *releases) switchTo(name string) error {
 	if err := r.publish(name, keep); err != nil {
 		return err
 	}
+	if r.force && name != r.live { // as a rollout does; a host with 0.8.0 lacks the flag
+		_ = r.hosts[0].call("trunkline", "rooms", "retry", "--all", "--app", appID)
+	}
 	// An error would invite a second rollback, whereas a file that remains only makes the next one do nothing.
 	_ = r.each(func(h *host) error { return h.call("rm", "-f", rollbackFile) })
 	r.say("Release %s is live", name)

@@ -66,14 +66,16 @@ func TestRollbackFinishesOnAHostThatItHadSkipped(t *testing.T) {
 
 // fakeSession lists its backends, lets every other step succeed, and records the steps' names.
 type fakeSession struct {
-	backends  []admin.Backend
-	steps     []string
-	responses bytes.Buffer
+	backends   []admin.Backend
+	steps      []string
+	hasRetried bool
+	responses  bytes.Buffer
 }
 
 func (s *fakeSession) Write(request []byte) (int, error) {
 	words := strings.Fields(strings.ReplaceAll(string(request), " =", " "))
 	s.steps = append(s.steps, words[0])
+	s.hasRetried = s.hasRetried || slices.Contains(words, "retry")
 	var result []byte
 	if slices.Contains(words, "backends") {
 		result, _ = json.Marshal(admin.BackendList{Backends: s.backends})
@@ -104,6 +106,9 @@ func TestReleaseThatGetsNoRoomIsNotPublished(t *testing.T) {
 		namesFix := err != nil && strings.Contains(err.Error(), "adopt-store 7")
 		if namesFix != c.isRejected || slices.Contains(session.steps, "publish") == c.isRejected {
 			t.Errorf("%+v: got %v after the steps %q", c, err, session.steps)
+		}
+		if session.hasRetried != (c.force && !c.isRejected) {
+			t.Errorf("%+v: lifted the quarantines: %v", c, session.hasRetried)
 		}
 		if slices.Contains(session.steps, "remove_release") {
 			t.Errorf("%+v: removed the backend that adopt-store needs", c)
