@@ -154,9 +154,14 @@ type deployedGame struct {
 
 // newGame gives players an hour for a move, so that a match outlasts the deploys.
 func (w *internet) newGame() *deployedGame {
-	g := &deployedGame{project: project{w.t, w.t.TempDir(), append(os.Environ(), "DATABASE_URL=", "npm_config_update_notifier=false")}, world: w}
-	g.run(fmt.Sprintf("%q new .; npm install --prefer-offline --no-audit --no-fund", harness.Binary(w.t)))
+	g := w.newGameFrom("four-in-a-row")
 	g.replace("server/game.ts", "TURN_MS = 30_000", "TURN_MS = 3_600_000")
+	return g
+}
+
+func (w *internet) newGameFrom(template string) *deployedGame {
+	g := &deployedGame{project: project{w.t, w.t.TempDir(), append(os.Environ(), "DATABASE_URL=", "npm_config_update_notifier=false")}, world: w}
+	g.run(fmt.Sprintf("%q new . --template %s; npm install --prefer-offline --no-audit --no-fund", harness.Binary(w.t), template))
 	return g
 }
 
@@ -190,10 +195,10 @@ func (g *deployedGame) list(more string, regions ...string) {
 func (g *deployedGame) npmRun(script string) *exec.Cmd {
 	name, flags, _ := strings.Cut(script, " ")
 	args := []string{"run", name, "--"}
-	if name != "restore" {
+	if name == "deploy" || name == "rollback" {
 		args = append(args, "--watch", "1s")
 	}
-	if name != "rollback" {
+	if name == "deploy" || name == "restore" {
 		args = append(args, "--package", debianPackage(g.t))
 	}
 	if name == "deploy" && !g.runsTests {

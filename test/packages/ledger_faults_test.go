@@ -100,3 +100,24 @@ func TestLedgerFindsLostAndDuplicatedCalls(t *testing.T) {
 		l.finds("writer0: closed: ledger:.*deleted")
 	})
 }
+
+func TestLedgerFindsLostAndDuplicatedResultsOfTheShooter(t *testing.T) {
+	t.Parallel()
+	game := (&internet{t: t}).newGameFrom("shooter")
+	game.addLedger()
+	game.env = append(game.env, "MATCH_SECONDS=2", "LEADERBOARD_TIMEOUT_MS=3000")
+	game.replace("server/main.ts", "{ store,", "{ store, rejoinWait: 500, releaseAfter: 1000,")
+	game.replace("server/leaderboard.ts", "old.matches + 1", "old.matches + Number(process.env.COUNT)")
+
+	for count, problem := range map[string]string{"0": "shooter0: lost: the leaderboard", "2": "shooter0: duplicated: the leaderboard", "1": ""} {
+		t.Run("a match counts as "+count, func(t *testing.T) {
+			project := game.project
+			project.env = append(slices.Clip(project.env), "COUNT="+count)
+			if l := startLocalLedger(t, project); problem == "" {
+				l.check()
+			} else {
+				l.finds(problem)
+			}
+		})
+	}
+}

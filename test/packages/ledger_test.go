@@ -30,7 +30,7 @@ type ledgerOptions struct {
 	UnloadMS   int        `json:"unloadMs"`   // must exceed the backends' releaseAfter
 }
 
-// botGroup is two players, who play each other and write to a ledger each. They try their nodes in order.
+// botGroup is two players, who play the project's game and write to a ledger each. They try their nodes in order.
 type botGroup struct {
 	Name  string   `json:"name"`
 	Nodes []string `json:"nodes"`
@@ -49,7 +49,7 @@ func (g *deployedGame) addLedger() {
 	harness.Check(g.t, err)
 	g.run(fmt.Sprintf("mkdir bots; cp %q/*.mjs bots; cp %[1]q/ledger.ts server", source))
 	g.write("server/rooms.ts", `import { Ledger } from "./ledger.ts";`+g.read("server/rooms.ts"))
-	g.replace("server/rooms.ts", "match: Match", "match: Match, ledger: Ledger")
+	g.replace("server/rooms.ts", "rooms = {", "rooms = { ledger: Ledger,")
 }
 
 // startLedger starts a group of bots for each region, and returns once all are playing. A group connects to its region's node, so its
@@ -129,6 +129,14 @@ func (l *ledger) reconnections(group string) (count int) {
 		}
 	}
 	return count
+}
+
+// excuseOutage forgets the calls that have failed and the rooms that have closed so far, but nothing that was lost or duplicated.
+func (l *ledger) excuseOutage() {
+	l.t.Helper()
+	l.awaitProgress()
+	l.t.Logf("excused: %q", l.send("excuse", harness.Timeout).Problems)
+	l.longestPause()
 }
 
 // audit returns all problems since the start. It takes about UnloadMS, because the ledger rooms must hibernate so that their state

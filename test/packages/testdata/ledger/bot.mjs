@@ -18,6 +18,13 @@ export class Bot {
     this.problems.add(problem);
   }
 
+  /** Forgets and returns the problems that an outage explains. */
+  excuseOutage() {
+    const excused = [...this.problems].filter((problem) => /^(failed|closed):/.test(problem));
+    for (const problem of excused) this.problems.delete(problem);
+    return excused;
+  }
+
   enqueue(job) { return this.#queue = this.#queue.then(job); }
 
   /** Resolves once a new call has been acknowledged. */

@@ -1,18 +1,20 @@
 // Runs the bots of ledger_test.go. It reads one command per line, and responds to each with a line of JSON.
+import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { connect } from "@trunkline/rooms/play";
-import { Pair } from "./pair.mjs";
 import { Writer } from "./writer.mjs";
 
 const { groups, intervalMs, unloadMs } = JSON.parse(process.argv[2]);
+// Each of these modules imports the rules of its starter.
+const { playersOf } = await import(existsSync("server/arena.ts") ? "./shooter.mjs" : "./pair.mjs");
 
-const writers = [], pairs = [];
+const writers = [], players = [];
 await Promise.all(groups.map(async ({ name, nodes }) => {
   const games = await Promise.all([connect({ nodes }), connect({ nodes })]);
   writers.push(...games.map((game, n) => new Writer(`${name}-writer${n}`, game)));
-  pairs.push(new Pair(`${name}-pair`, games));
+  players.push(...playersOf(name, games));
 }));
-const bots = [...writers, ...pairs], sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
+const bots = [...writers, ...players], sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
 if (intervalMs) for (const bot of bots) void bot.run(intervalMs);
 
 const commands = {
@@ -24,10 +26,14 @@ const commands = {
   },
   pauses: () => ({ pausesMs: Object.fromEntries(bots.map((bot) => [bot.name, Math.round(bot.takeLongestWait())])) }),
   reconnections: () => ({ reconnections: Object.fromEntries(bots.map((bot) => [bot.name, bot.reconnections])) }),
+  excuse: () => ({ problems: bots.flatMap((bot) => bot.excuseOutage()) }),
   async audit() {
-    const calls = sum(await Promise.all(writers.map((writer) => writer.audit(unloadMs))));
+    const [counts] = await Promise.all([
+      Promise.all(writers.map((writer) => writer.audit(unloadMs))),
+      Promise.all(players.map((player) => player.audit?.())),
+    ]);
     const problems = bots.flatMap(({ name, problems }) => [...problems].map((problem) => `${name}: ${problem}`));
-    return { calls, moves: sum(pairs.map(({ acknowledged }) => acknowledged)), problems };
+    return { calls: sum(counts), moves: sum(players.map(({ acknowledged }) => acknowledged)), problems };
   },
 };
 for await (const command of createInterface({ input: process.stdin })) console.log(JSON.stringify(await commands[command]()));

@@ -4,8 +4,11 @@ import { isRefusal } from "@trunkline/rooms/play";
 import { COLUMNS, hasSpace, newGame, play, turnOf } from "../server/game.ts";
 import { Bot } from "./bot.mjs";
 
+/** @param {string} group @param {any[]} games */
+export const playersOf = (group, games) => [new Pair(`${group}-pair`, games)];
+
 /** Two players who play the starter's matches against each other, and check every view against the moves that they made. */
-export class Pair extends Bot {
+class Pair extends Bot {
   #games;
   #rooms = [];
   /** The expected state after each move so far, starting with the empty board. */
