@@ -188,3 +188,27 @@ func TestAFailedRolloutLeavesNoQuarantine(t *testing.T) {
 		g.visit("match", "old", match.count+1)
 	})
 }
+
+func TestOperatorLiftsAllQuarantines(t *testing.T) {
+	inJS(t, startRolloutCluster(t), "without a rollout", func(g *game) {
+		g.attach(release{Name: "old", Fault: "block", FunctionTimeout: "5000"})
+		match := g.join("match", "")
+		g.attach(release{Name: "new"})
+		g.block(match)
+		g.awaitCrash("match")
+		match.Stop()
+
+		retry := func(args ...string) (string, error) {
+			command := append([]string{"rooms", "retry", "--app", g.app.ID, "--admin", g.nodes[0].Admin}, args...)
+			out, err := exec.Command(harness.Binary(g.t), command...).CombinedOutput()
+			return string(out), err
+		}
+		if out, err := retry(); err == nil || !strings.Contains(out, "name a room, or else pass --all") {
+			g.t.Errorf("without a room: got %v and %q", err, out)
+		}
+		if out, err := retry("--all"); err != nil || !strings.Contains(out, "again: 1") {
+			g.t.Errorf("got %v and %q, want one room", err, out)
+		}
+		g.visit("match", "new", match.count+1)
+	})
+}

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -60,5 +61,27 @@ func TestRoomWhoseCopyNeedsAPostStopsTheRolloutUnlessTolerated(t *testing.T) {
 	_, err := d.run(t.Context(), f.new[0], admin.Room{Room: "b"})
 	if err == nil || !strings.Contains(err.Error(), "skip other fetches if the room's epoch is 0") {
 		t.Errorf("the next room: got %v, want a failure that names the fix", err)
+	}
+}
+
+func TestDryRunsNameALimitedNumberOfRoomsThatDoNotLoad(t *testing.T) {
+	d := new(dryRuns)
+	fail := func(room int) error {
+		_, err := d.collect(false, &Failure{Room: fmt.Sprint("r", room), Handler: "load", Function: "bag.migrateBack", DryRun: true})
+		return err
+	}
+	for room := range 1 + maxOthers {
+		if err := errors.Join(fail(room), fail(room)); err != nil {
+			t.Fatalf("room %d has ended the dry runs: %v", room, err)
+		}
+	}
+	if fail(1+maxOthers) == nil {
+		t.Error("the dry runs continue beyond the limit")
+	}
+
+	for _, want := range []string{"bag.migrateBack of room r0 ", "either: r1, r10, ", "r9, and more", "needs a working migrateBack"} {
+		if got := d.unloadable.Error(); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
 	}
 }
