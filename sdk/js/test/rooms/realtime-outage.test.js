@@ -8,7 +8,7 @@ import { checkStore } from "../../backend/store/store.js";
 import { FEATURE_POSTS } from "../../backend/tunnel/bodies.js";
 import { CLOSE, DATA } from "../../codec.js";
 import { Link } from "../../rooms/page/link.js";
-import { RealtimeRoom, Room, call, handlersOf } from "../../rooms/server/rooms.js";
+import { RealtimeRoom, Room, call, handlersOf, kick } from "../../rooms/server/rooms.js";
 import { until } from "../clock.js";
 import { memoryBucket } from "../node.js";
 import { open, startRouter } from "../router.js";
@@ -156,6 +156,29 @@ test("a leave that may ask waits for the store, and any other runs immediately",
   store.isDown = false;
   await pass(6000);
   assert.deepEqual(left, ["plain", 1]);
+});
+
+test("a leave whose ask meets the outage runs again afterwards", async (t) => {
+  const left = [];
+  class Asking extends Match {
+    quit = call(() => kick(this.user));
+    async leave() { left.push(await this.ask(Profile).level()); }
+  }
+  class Delegating extends Match {
+    leave() { return this.ask(Profile).level().then((level) => void left.push(level)); }
+  }
+  const store = { isDown: false }, close = { type: CLOSE, seq: 2, code: 1000 };
+  const early = await start(t, Asking, store), kicking = await start(t, Asking, store), delegating = await start(t, Delegating, store);
+  store.isDown = true;
+  early.receive(close); // the backend has yet to notice the outage
+  await pass(3000);
+  kicking.link.call("quit").catch(() => {});
+  delegating.receive(close);
+  await pass(30_000);
+  assert.deepEqual(left, []);
+  store.isDown = false;
+  await pass(10_000);
+  assert.deepEqual(left, [1, 1, 1]);
 });
 
 test("a call that waits for its commit does not retain the state that it has seen", async (t) => {

@@ -34,6 +34,8 @@ export class Presence {
   #leaving = [];
   /** The code with which each kicked session is about to be closed. @type {WeakMap<Session, string>} */
   #kicked = new WeakMap();
+  /** The offline users whose `leave` runs again once the store is back. @type {Set<string>} */
+  #owedLeaves = new Set();
 
   /** @param {Host} host @param {number} rejoinWait how long the users of the room's last backend have to return */
   constructor(host, rejoinWait) {
@@ -76,6 +78,7 @@ export class Presence {
     // A real-time client opens a second session by itself, which must not undo a kick that it has yet to learn of.
     const kicked = this.#host.simulation && this.#host.room.sessions.find((other) => other.user === user && this.#kicked.has(other));
     if (kicked) throw new CloseError(REFUSED, this.#kicked.get(kicked));
+    if (this.#owedLeaves.has(user)) throw new CloseError(TRY_LATER, "The room has yet to finish the user's last leave");
     this.#absent.delete(user);
     this.mayTick = true;
     record.recoveries = 0;
@@ -168,7 +171,7 @@ export class Presence {
     await this.#runLeave(user);
   }
 
-  /** While the store fails, so does a real-time room's `ask`. Unlike a join or a call, a failed `leave` is never retried. */
+  /** While the store fails, so does a real-time room's `ask`. The user stays online meanwhile, so that a crash cannot lose the `leave`. */
   get #mustPostponeLeave() {
     const { simulation, room, instance } = this.#host;
     return Boolean(simulation) && room.storeFails && isAsyncFunction(instance.object.leave);
@@ -187,9 +190,23 @@ export class Presence {
     host.simulation?.inputs.drop(user);
     try {
       await host.runIfPresent({ name: "leave", action: () => host.instance.object.leave?.(), caller: { user }, lacksCaller: true });
+    } catch (error) {
+      if (!host.simulation || !host.room.storeFails) throw error;
+      this.#owedLeaves.add(user);
+      host.room.keepLoadedUntil(this.#retryLeave(user));
     } finally {
       host.publish();
     }
+  }
+
+  /** Repeats a `leave` that could not be postponed, such as a kicked user's, and whose `ask` may have met the outage. @param {string} user */
+  async #retryLeave(user) {
+    const { room } = this.#host;
+    while (room.storeFails && !room.signal.aborted) await sleep(LEAVE_RETRY_MS, undefined, { ref: false });
+    await room.do(() => {
+      this.#owedLeaves.delete(user);
+      return this.#runLeave(user);
+    });
   }
 
   /**
