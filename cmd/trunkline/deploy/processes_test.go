@@ -2,8 +2,13 @@ package deploy
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestLayoutFollowsTheFileAndTheHost(t *testing.T) {
@@ -72,6 +77,35 @@ func TestBackendNamesHaveTheirReleaseAndNode(t *testing.T) {
 			if releaseOf(name) != release || nodeOf(name) != node {
 				t.Errorf("%s is of release %s and node %s", name, releaseOf(name), nodeOf(name))
 			}
+		}
+	}
+}
+
+func TestBootRebalancesOnlyOnceAllProcessesAreConnected(t *testing.T) {
+	testenv.NeedTools(t, "bash", "node")
+	const first, second = `{"backendName":"20270101-000000-fra-1","connected":true}`, `{"backendName":"20270101-000000.2-fra-1"%s}`
+	for name, c := range map[string]struct {
+		processes      int
+		backends, want string
+	}{
+		"one process":       {1, first, ""},
+		"both":              {2, first + "," + fmt.Sprintf(second, `,"connected":true`), "rebalance --app game"},
+		"one at a peer":     {2, first + "," + fmt.Sprintf(second, `,"elsewhere":true`), "rebalance --app game"},
+		"a stale entry":     {2, first + "," + fmt.Sprintf(second, ""), ""},
+		"a similar node ID": {2, first + `,{"backendName":"20270101-000000-eu-fra-1","connected":true}`, ""},
+	} {
+		dir := t.TempDir()
+		program := "#!/bin/sh\n" + `if [ "$1" = backends ]; then echo '{"backends":[` + c.backends + `]}'; else echo "$*"; fi`
+		testenv.Check(t, os.WriteFile(filepath.Join(dir, "trunkline"), []byte(program), 0o755))
+		for i := range c.processes {
+			testenv.Check(t, os.WriteFile(filepath.Join(dir, fmt.Sprint("game@", i)), nil, 0o644))
+		}
+
+		text := strings.ReplaceAll(script("processes.sh"), "/etc/systemd/system/multi-user.target.wants", dir)
+		cmd := exec.CommandContext(t.Context(), "bash", "-c", text+"sleep() { SECONDS=3600; }; rebalance_after_boot game fra-1")
+		cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+		if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != c.want {
+			t.Errorf("%s: got %q, %v", name, out, err)
 		}
 	}
 }
