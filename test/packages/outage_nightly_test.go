@@ -68,8 +68,11 @@ func TestRollbackEndsAnIncidentOnOneHost(t *testing.T) {
 	g, host := w.newGame(), w.boot("fra")
 	w.publishRecords("  " + serverName + ". A " + w.address("fra"))
 	g.list("processes: 2", "fra")
+	g.replace("server/match.ts", "  join() {", "  start() { this.state.moves++; }\n  join() {")
 	g.succeeds("deploy")
 	good := w.liveRelease()
+	g.checkRebalanceAfterBoot(host, good)
+	g.checkDroppedLinesAreShown(host)
 
 	// It sleeps in its loop only to spare the CPU.
 	g.write("server/main.ts", g.read("server/main.ts")+`import { existsSync } from "node:fs";
@@ -84,6 +87,22 @@ func TestRollbackEndsAnIncidentOnOneHost(t *testing.T) {
 	if took := time.Since(began); took > 30*time.Second || w.liveRelease() != good {
 		t.Errorf("the rollback took %v", took)
 	}
+}
+
+func (g *deployedGame) checkRebalanceAfterBoot(host *server, release string) {
+	host.run("systemctl stop game@" + release + ".2; systemctl start game-rebalance")
+	startMatches(g, host)
+	host.run("systemctl start game@" + release + ".2")
+	harness.WaitWithin(g.t, time.Minute, "a room on the late process", func() bool {
+		return strings.Contains(host.run("trunkline rooms --json"), release+".2-")
+	})
+}
+
+// journald reports dropped lines when the service next logs.
+func (g *deployedGame) checkDroppedLinesAreShown(host *server) {
+	host.run(`cd /run/systemd/system; printf '%s\n' '[Service]' Type=oneshot LogRateLimitIntervalSec=2s LogRateLimitBurst=5 \
+		'ExecStart=sh -c "sleep 1; seq 1000; sleep 4; echo end; sleep 1"' >game@flood.service; systemctl start game@flood`)
+	g.expectLive("", 0, `game@flood +Suppressed \d+ messages`, "logs", "--grep", "nothing has this")
 }
 
 func (g *deployedGame) markPage(mark string) {
