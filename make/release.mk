@@ -17,10 +17,10 @@ packages: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json
 deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## deploy the starters and the agent from the packages (needs root)
 	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
 
-# Each long deployment is a target with its test's name. They mostly wait, so the gate runs three at a time. The failover test limits how
-# long players wait, so no other deployment runs alongside it.
+# Each long deployment is a target with its test's name. They mostly wait, so the gate runs three at a time. Some tests limit how
+# long players wait, so no other deployment runs alongside them.
 LONG_DEPLOYMENTS := $(shell sed -nE 's/^func (Test[A-Za-z0-9_]+).*/\1/p' $(wildcard test/packages/*_nightly_test.go) /dev/null)
-SOLO_DEPLOYMENTS := TestDeployedDatabaseFailsOver
+SOLO_DEPLOYMENTS := TestDeployedDatabaseFailsOver TestDeployedShooterLosesNothingInIncidents
 
 long-deployments: $(LONG_DEPLOYMENTS) ## take a deployed match through releases, faults, moves of its store and restores (needs root)
 
