@@ -143,6 +143,7 @@ func (r *retirement) apply(ctx context.Context) error {
 	}
 
 	if h.database.runsPatroni {
+		r.awaitSettledCopy(ctx)
 		r.say("%s: stopping its copy of the database. The data stays in /var/lib/postgresql/%s/game", h, h.database.version)
 	}
 	if err := h.call("turn_off", "game-patroni.service", "postgresql@*-game.service"); err != nil {
@@ -157,9 +158,19 @@ func (r *retirement) apply(ctx context.Context) error {
 	return r.await(ctx, returnWait)
 }
 
+// awaitSettledCopy lets a former primary finish becoming the standby. If it stopped after the primary has chosen it, but before etcd lists
+// it, Patroni 3.0 would let commits wait for it indefinitely. A copy that never replicates is not chosen, so a timeout is not an error.
+func (r *retirement) awaitSettledCopy(ctx context.Context) {
+	_ = poll(ctx, patroniWait, func() error {
+		_, _, err := inService{fleet: r.all}.replication()
+		return err
+	})
+}
+
 func (r *retirement) removeNode() error {
-	h := r.leaving
-	isMember := slices.ContainsFunc(r.cluster().Nodes, func(n admin.NodeStatus) bool { return n.NodeID == h.nodeID })
+	h, cluster := r.leaving, r.cluster()
+	hasLease := slices.ContainsFunc(cluster.Nodes, func(n admin.NodeStatus) bool { return n.NodeID == h.nodeID })
+	isMember := hasLease || slices.Contains(cluster.Voters, h.nodeID)
 	if isMember {
 		r.say("%s: removing node %s from the cluster", h, h.nodeID)
 	}
