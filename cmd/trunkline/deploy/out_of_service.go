@@ -72,21 +72,24 @@ func (s inService) switchOver(ctx context.Context, h *host) error {
 	}
 
 	s.say("Switching the database's primary from %s to %s", h, standby)
+	if err := h.yieldPrimary(ctx, standby); err != nil {
+		return err
+	}
+	return s.await(ctx, returnWait)
+}
+
+func (h *host) yieldPrimary(ctx context.Context, standby *host) error {
 	// patronictl exits with 0 even if Patroni has rejected the request.
 	out, err := h.run("patroni_control", "switchover", "--force", "--candidate", standby.nodeID, "game")
 	if err != nil {
 		return h.wrap(err)
 	}
-	err = poll(ctx, patroniWait, func() error {
+	return poll(ctx, patroniWait, func() error {
 		if !standby.isPrimary() {
 			return standby.wrap(fmt.Errorf("it has not become the database's primary. Patroni said:\n%s", out))
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return s.await(ctx, returnWait)
 }
 
 // checkKnows fails unless a host's backends would find the database on a standby.
