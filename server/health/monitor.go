@@ -17,6 +17,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -55,7 +56,9 @@ type Monitor struct {
 	lifetime context.Context // callers share probes and reports, so none of them may cancel one
 	stop     context.CancelFunc
 	memory   memory
-	previous sightings // only the computation of local uses it
+
+	previous    sightings   // only the computation of local uses it
+	hadBadRooms atomic.Bool // whether previous has any
 
 	probes   results[attachment, bool]
 	searches results[wire.AppID, bool]
@@ -96,7 +99,8 @@ func (m *Monitor) Run(ctx context.Context) error {
 		for _, app := range m.memory.update(hasBackend) {
 			searches.Go(func() { m.searchOnce(ctx, app) })
 		}
-		if len(m.cfg.Router.Owner().ReportedRooms()) > 0 || len(m.cfg.Router.CrashingRooms()) > 0 {
+		hasBadRooms := len(m.cfg.Router.Owner().ReportedRooms()) > 0 || len(m.cfg.Router.CrashingRooms()) > 0
+		if hasBadRooms || m.hadBadRooms.Load() { // a recovery must be seen too, or two waits would count as one
 			m.localReports(ctx)
 		}
 	}

@@ -117,6 +117,7 @@ func (m *Monitor) localReports(ctx context.Context) map[wire.AppID]*appReport {
 		b.addBackends()
 		b.finish()
 		m.previous = sightings{b.apps, b.bad}
+		m.hadBadRooms.Store(len(b.bad) > 0)
 		return b.apps
 	})
 }

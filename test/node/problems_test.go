@@ -444,3 +444,38 @@ func TestMatchesThatHangStopPlayWhileProfilesWork(t *testing.T) {
 		return status == http.StatusOK
 	})
 }
+
+func TestSeparateWaitsOfARoomAreNotOneHang(t *testing.T) {
+	t.Parallel()
+	testenv.NeedTools(t, "node")
+	g := &polledGame{t: t, nodes: harness.NewCluster(t, 1, harness.NewServe).Start(), app: harness.NewApp("waiting")}
+	n := g.nodes[0]
+	harness.Start(t, "waiting", exec.Command("node", "testdata/waiting.mjs", n.Tunnel, g.app.Secret), nil)
+	harness.WaitFor(t, "the backend", func() bool { return n.Backends(g.app)["waiting"].Connected })
+
+	connect := func(i int) *harness.Client {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(10+i))}}
+		return g.app.Connect(t, sdk.ClientConfig{
+			Addrs: []string{"ws://" + n.Client}, StayAtNode: true, Dial: dialer.DialContext,
+			Room: "match:1", Token: g.app.IssueToken(t, n, fmt.Sprint("player-", i)),
+		})
+	}
+	player := connect(0)
+	connect(1)
+	connect(2)
+
+	// Nothing asks for the health until each wait has been reported.
+	for _, pause := range []time.Duration{0, 12 * time.Second} {
+		time.Sleep(pause)
+		player.SendText(t, "go")
+		time.Sleep(5 * time.Second)
+		var health admin.AppHealth
+		harness.WaitFor(t, "the wait to be listed", func() bool {
+			health = g.health(n)
+			return len(health.Problems) > 0
+		})
+		if !health.Playable {
+			t.Fatalf("a short wait stops play: %+v", health.Problems)
+		}
+	}
+}
