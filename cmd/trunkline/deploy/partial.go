@@ -19,7 +19,7 @@ func (d *deployment) checkPartial() error {
 		return err
 	}
 	if work != "" {
-		return fmt.Errorf("%w\nA deploy cannot skip a host while it %s. If a host is lost permanently, remove its line", f.requireAll(), work)
+		return fmt.Errorf("%w\nA deploy cannot skip a host while it %s. Wait for the host, or remove its line if it is lost", f.requireAll(), work)
 	}
 
 	if !d.Drop {
