@@ -88,7 +88,7 @@ func (d *disk) cutPower(directory string) error {
 // awaitUnmount waits for the kernel, which unmounts a machine's disk some time after its last process has exited. An earlier mount would
 // share the old one's cache.
 func (d *disk) awaitUnmount() error {
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) { // the polling interval
 		exclusive, err := os.OpenFile(d.device.Name(), os.O_RDONLY|unix.O_EXCL, 0)
 		if err == nil {
 			return exclusive.Close()

@@ -63,7 +63,7 @@ func (m *RebootingMachine) rebootAfter(started *Machine) {
 	}
 
 	if err = errors.Join(err, m.setSilent(true), m.stop()); err == nil {
-		time.Sleep(m.downtime)
+		time.Sleep(m.downtime) // how long a reboot takes
 		err = m.powerOn()
 	}
 	if err != nil {
@@ -114,7 +114,7 @@ func freeze(cgroup string) error {
 	if err := os.WriteFile(filepath.Join(cgroup, "cgroup.freeze"), []byte("1"), 0); err != nil {
 		return err
 	}
-	for start := time.Now(); time.Since(start) < Timeout; time.Sleep(time.Millisecond) {
+	for start := time.Now(); time.Since(start) < Timeout; time.Sleep(time.Millisecond) { // the polling interval
 		events, err := os.ReadFile(filepath.Join(cgroup, "cgroup.events"))
 		if err != nil || strings.Contains(string(events), "frozen 1") {
 			return err

@@ -51,7 +51,7 @@ func TestHostThatMissedADeployServesNothingOld(t *testing.T) {
 		}
 		harness.Backend{App: app, Name: "20270102-000000-n1"}.Attach(t, outdated)
 		harness.Backend{App: app, Name: "worker-n3"}.Attach(t, outdated)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // fake time, in which the backend retries
 		if backends := c[0].Backends(app); len(backends) != 2 || !strings.Contains(c[0].Log(), "outdated_host") {
 			t.Fatalf("the backends are %+v", backends)
 		}
@@ -66,7 +66,7 @@ func TestHostThatMissedADeployServesNothingOld(t *testing.T) {
 		c[0].Kill()
 		c[1].Kill()
 		harness.WaitFor(t, "the lease to expire", func() bool { return !outdated.Ready() })
-		time.Sleep(10 * time.Second)
+		time.Sleep(10 * time.Second) // fake time, in which the node must stay unavailable
 		if status, page := outdated.Get("/", ""); status != http.StatusServiceUnavailable {
 			t.Errorf("without a lease, the node responds with %d %q", status, page)
 		}

@@ -106,7 +106,7 @@ func (g *judgedGame) deploy(bug, in string) {
 			for ctx.Err() == nil {
 				p := harness.StartRole(g.t, nil, role.Name, &role, nil)
 				if chans.Wait(ctx, p.Done()) {
-					chans.Sleep(ctx, time.Second)
+					chans.Sleep(ctx, time.Second) // a supervisor's delay before a restart
 				} else {
 					p.Stop()
 				}
@@ -213,7 +213,7 @@ func (g *polledGame) expectEverywhere(when, want string) (health admin.AppHealth
 
 // expectFor polls the health URL once a second.
 func (g *polledGame) expectFor(d time.Duration, when string, want int) {
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) { // the rate of an uptime service
 		g.expect(when, want)
 		if g.t.Failed() {
 			g.t.Fatalf("at %v, the health is %+v", time.Now(), g.health(g.nodes[0]))
@@ -242,7 +242,7 @@ func TestMatchesThatCrashStopPlayUntilARollback(t *testing.T) {
 		}
 
 		g.deploy("", "")
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // fake time, in which the problem must clear
 		g.expectEverywhere("after the rollback", "")
 	})
 }
@@ -254,12 +254,12 @@ func TestFailedMigrationStopsPlayUntilARollback(t *testing.T) {
 		g.fill("match", 3)
 		time.Sleep(5 * time.Second) // the matches run
 		g.deploy("load panics", "match:")
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // fake time, in which the failures become lasting
 		g.expectEverywhere("after the deploy", "rooms-failing! joins-rejected!")
 		g.expectFor(2*time.Minute, "while the players retry", 503)
 
 		g.deploy("", "")
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // fake time, in which the problem must clear
 		g.expectEverywhere("after the rollback", "")
 	})
 }
@@ -272,7 +272,7 @@ func TestRejectedJoinsStopPlay(t *testing.T) {
 		for i := range 4 {
 			g.join(i+1, fmt.Sprint("player-", i), fmt.Sprint("match:", i))
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // fake time, in which the joins are rejected
 		g.expectFor(2*time.Minute, "while the players retry", 503)
 		if got := codesOf(g.health(g.nodes[0])); !strings.Contains(got, "joins-rejected!") {
 			t.Errorf("the problems are %q", got)
@@ -284,7 +284,7 @@ func TestRejectedJoinsStopPlay(t *testing.T) {
 func TestCrashLoopStopsPlay(t *testing.T) {
 	testJudgedGame(t, func(t *testing.T, g *judgedGame) {
 		g.deploy("process crashes", "")
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // fake time, in which the crashes become a loop
 		g.expectFor(30*time.Second, "during the loop", 503)
 
 		g.nodes[2].Stop()
@@ -292,7 +292,7 @@ func TestCrashLoopStopsPlay(t *testing.T) {
 		g.expectEverywhere("after a node's restart", "backends-crashing!")
 
 		g.deploy("", "")
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // fake time, in which the problem must clear
 		g.expectEverywhere("after the rollback", "")
 	})
 }
@@ -315,10 +315,10 @@ func TestLostBackendStaysAProblem(t *testing.T) {
 		}
 
 		stop := g.startBackend("next", g.nodes[1])
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // fake time, in which the problem must clear
 		g.expectEverywhere("with a new backend", "")
 		stop()
-		time.Sleep(15 * time.Second)
+		time.Sleep(15 * time.Second) // fake time, beyond the nodes' patience
 		if g.nodes[1].Metric("trunkline_app_scaled_to_zero") != 1 {
 			t.Error("a shutdown does not count as scaling to zero")
 		}
@@ -340,7 +340,7 @@ func TestEveryViewShowsAFailedProbe(t *testing.T) {
 			return nil
 		})))
 		g.poll(g.nodes[2], http.MethodGet)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // fake time, in which the problem must last
 		g.expectEverywhere("with a full disk", "store-failing!")
 
 		g.bucket.fault.Store(nil)
@@ -466,9 +466,9 @@ func TestSeparateWaitsOfARoomAreNotOneHang(t *testing.T) {
 
 	// Nothing asks for the health until each wait has been reported.
 	for _, pause := range []time.Duration{0, 12 * time.Second} {
-		time.Sleep(pause)
+		time.Sleep(pause) // with the next pause, longer than a hang must last
 		player.SendText(t, "go")
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // the wait is reported meanwhile
 		var health admin.AppHealth
 		harness.WaitFor(t, "the wait to be listed", func() bool {
 			health = g.health(n)

@@ -53,12 +53,12 @@ func startTwoSites(t *testing.T, hangs, nearIsBusy bool) *twoSites {
 	s.far = startTicking(t, a, nodes[0], sdk.BackendConfig{BackendName: "far", Store: s.farStore.wrap(t, dir)})
 	s.player = joinTicking(t, a, nodes[0], 1)[0]
 	s.near = startTicking(t, a, nodes[1], sdk.BackendConfig{BackendName: "near", Store: s.nearStore.wrap(t, dir)})
-	time.Sleep(2 * time.Second)
+	time.Sleep(2 * time.Second) // fake time, in which the loads are reported
 	if nearIsBusy {
 		other := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + nodes[1].Client}, Room: "2", Token: a.IssueToken(t, nodes[1], "bob")})
 		awaitTickOf(t, other, "near")
 	}
-	time.Sleep(3 * time.Second)
+	time.Sleep(3 * time.Second) // fake time, in which the rooms commit
 	return s
 }
 
@@ -86,7 +86,7 @@ func TestMatchOutlastsADatabaseFailover(t *testing.T) {
 
 				for start := time.Now(); time.Since(start) < c.far+40*time.Second; {
 					before := len(s.player.Messages.All())
-					time.Sleep(time.Second)
+					time.Sleep(time.Second) // each second must have ticks
 					if s.far.loads.Load()+s.near.loads.Load() != loads {
 						t.Fatalf("a room has moved after %v", time.Since(start))
 					}
@@ -116,7 +116,7 @@ func TestMatchLeavesABackendThatAloneLacksTheStore(t *testing.T) {
 				s := startTwoSites(t, c.hangs, false)
 				s.farStore.begin(time.Hour)
 				s.nearStore.begin(c.near)
-				time.Sleep(c.within)
+				time.Sleep(c.within) // the time within which the room must move
 				if s.near.loads.Load() != 1 {
 					t.Fatalf("the match has not moved within %v", c.within)
 				}

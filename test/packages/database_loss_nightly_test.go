@@ -45,7 +45,7 @@ func TestDeployedGameSurvivesUpdatesAndTheLossOfBothDatabaseHosts(t *testing.T) 
 	}
 	wind()
 	harness.WaitWithin(t, time.Minute, "the metric of the standby", func() bool {
-		return w.servers["fra"].run("sleep 1; cat /var/lib/prometheus/node-exporter/game-database.prom") == "game_database_synchronous_standbys 1"
+		return w.servers["fra"].run("sleep 1; cat /var/lib/prometheus/node-exporter/game-database.prom") == "game_database_synchronous_standbys 1" // the polling interval
 	})
 
 	game.follow("npm run backup -- --download", "--download", "--download --host syd")

@@ -100,8 +100,10 @@ func (g *deployedGame) checkRebalanceAfterBoot(host *server, release string) {
 
 // journald reports dropped lines when the service next logs.
 func (g *deployedGame) checkDroppedLinesAreShown(host *server) {
+	// The flood must outlast the interval of the rate limit.
+	const flood = `'ExecStart=sh -c "sleep 1; seq 1000; sleep 4; echo end; sleep 1"'`
 	host.run(`cd /run/systemd/system; printf '%s\n' '[Service]' Type=oneshot LogRateLimitIntervalSec=2s LogRateLimitBurst=5 \
-		'ExecStart=sh -c "sleep 1; seq 1000; sleep 4; echo end; sleep 1"' >game@flood.service; systemctl start game@flood`)
+		` + flood + ` >game@flood.service; systemctl start game@flood`)
 	g.expectLive("", 0, `game@flood +Suppressed \d+ messages`, "logs", "--grep", "nothing has this")
 }
 

@@ -104,7 +104,7 @@ func (o *machineOwner) Run() error {
 		return err
 	}
 	harness.Emit(harness.Event{Text: strings.TrimSpace(string(device))})
-	time.Sleep(time.Hour)
+	time.Sleep(time.Hour) // until the test kills this process
 	return machine.Close()
 }
 

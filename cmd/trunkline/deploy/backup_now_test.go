@@ -25,6 +25,7 @@ func backupTarget(t *testing.T, service string, hosts ...string) (cfg BackupConf
 	}
 	t.Setenv("MORE_OVERRIDES", `backups='`+root+`'/$HOST
 		backup_age() { [[ $HOST != maker* ]] || echo 60; }
+		# A stand-in that takes no time.
 		pauses=0; sleep() { rm -f "$backups/running-$((++pauses))"; }
 		journalctl() { echo "the disk is nearly full"; }
 		save() { echo "from $HOST" >`+newBackup+`; }

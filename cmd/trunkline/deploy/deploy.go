@@ -46,6 +46,9 @@
 //	backups.go     the daily backup
 //	backup_now.go  taking one on request, which backup_download.go copies to this computer
 //	bucket.go      its copy in an S3 bucket
+//	in_service.go  the check that all hosts do their jobs, before out_of_service.go moves one's rooms and primary away
+//	update.go      system updates and reboots
+//	retire.go      removing a host, which file_edit.go also deletes from deploy.yaml
 //	uptime.go      the URL for an uptime service
 //	restore.go     restoring one, which restore_source.go finds
 //	target.go      the hosts that a command for a live game uses

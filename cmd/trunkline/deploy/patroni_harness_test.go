@@ -170,7 +170,7 @@ func (c *patroniCluster) query(h *host, statements string) string {
 
 func (c *patroniCluster) await(what string, isDone func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(2 * patroniWait); !isDone(); time.Sleep(time.Second) {
+	for deadline := time.Now().Add(2 * patroniWait); !isDone(); time.Sleep(time.Second) { // the polling interval
 		if time.Now().After(deadline) {
 			c.t.Fatalf("timed out waiting for %s", what)
 		}

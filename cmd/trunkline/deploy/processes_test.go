@@ -102,6 +102,7 @@ func TestBootRebalancesOnlyOnceAllProcessesAreConnected(t *testing.T) {
 		}
 
 		text := strings.ReplaceAll(script("processes.sh"), "/etc/systemd/system/multi-user.target.wants", dir)
+		// The stand-in for sleep ends the wait after one round.
 		cmd := exec.CommandContext(t.Context(), "bash", "-c", text+"sleep() { SECONDS=3600; }; rebalance_after_boot game fra-1")
 		cmd.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
 		if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != c.want {

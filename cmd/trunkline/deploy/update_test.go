@@ -110,6 +110,7 @@ func TestFailedRestartLeavesTheHostInService(t *testing.T) {
 			trunkline() { if [ "$2" = --cancel ]; then record cancel "${!#}"; else record drain "${!#}"; fi; }
 			systemctl() { if [ "$1" = start ]; then record start "${@:3}"; else record "$@"; fi; }
 			running_units() { for unit in game@1.service trunkline.service; do for p in "$@"; do [[ $unit != $p ]] || echo $unit; done; done; }
+			# A stand-in that takes no time.
 			sleep() { :; }; calls() { cat "$work/calls"; }`)
 
 		err := h.call("restart_host", "reboot", c.force, appID, "b1")
