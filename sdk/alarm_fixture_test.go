@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -30,6 +31,7 @@ type alarmFixture struct {
 	room       atomic.Pointer[Room]
 	warnings   *eventLog
 	targets    postTargets
+	storedMu   sync.Mutex  // a commit that has timed out may still run beside its retry
 	stored     string      // the last commit in the log
 	silent     atomic.Bool // the node does not answer PinReminder
 	savePanics atomic.Bool
@@ -73,6 +75,8 @@ func (f *alarmFixture) Create(ctx context.Context, folder, name string, data []b
 	} else if err := f.Bucket.Create(ctx, folder, name, data); err != nil || folder == "store" {
 		return err // the backend's check of its store runs beside the room's commits
 	}
+	f.storedMu.Lock()
+	defer f.storedMu.Unlock()
 	_, state, err := store.Open(ctx, f.Clone(), 2, 1000)
 	line := fmt.Sprintf("commit %q %s", state.Content, f.since(state.Alarm.Time))
 	if state.Content == nil {
