@@ -16,8 +16,10 @@ import (
 // immediately has had the store all along. One that takes long has shared the outage, and the unhealthy backend gets time to catch up.
 
 const (
-	// The unhealthy backend gets catchUpFactor times as long as another has needed for its write, up to maxCatchUp.
+	// The unhealthy backend gets catchUpFactor times what another has needed for its write beyond usualWrite, up to maxCatchUp.
 	catchUpFactor = 10
+	// usualWrite covers the several calls of a write to a nearby store that has worked all along.
+	usualWrite = 300 * time.Millisecond
 	// maxCatchUp covers a distant backend's statement timeout, its search for the new primary, and a new connection.
 	maxCatchUp = 30 * time.Second
 	// writeTimeout limits one request for a write. Another follows, and the response to either counts.
@@ -99,7 +101,7 @@ func (ws *witnesses) requestWrite(ctx context.Context, id wire.BackendID, w *wit
 		return
 	}
 
-	catchUp := min(catchUpFactor*time.Since(w.waitingSince), maxCatchUp)
+	catchUp := min(catchUpFactor*(time.Since(w.waitingSince)-usualWrite), maxCatchUp)
 	if until := time.Now().Add(catchUp); until.After(w.catchUpUntil) {
 		w.catchUpUntil = until
 	}

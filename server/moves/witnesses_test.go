@@ -99,6 +99,15 @@ func TestWriteFromBeforeTheFailureProvesNothing(t *testing.T) {
 	})
 }
 
+func TestUsualWriteDoesNotDelayAnEvacuation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFleet(t, 200*time.Millisecond)
+		f.expect(t, 7*time.Second, false)
+		f.set(0, wire.LoadFailed, 0)
+		f.expect(t, 500*time.Millisecond, true)
+	})
+}
+
 // Proves rule 38.15.
 func TestSlowStoreOnlyDelaysAnEvacuation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
