@@ -152,7 +152,8 @@ func (s *server) backendService() string {
 	s.t.Helper()
 	running := s.run(`systemctl list-units --plain --no-legend 'game@*' | cut -d ' ' -f 1`)
 	enabled := strings.Fields(s.run("ls /etc/systemd/system/multi-user.target.wants"))
-	if !slices.Equal(enabled, []string{"game-rebalance.service", running, "trunkline.service"}) {
+	rebalance := strings.Fields(s.run("find /etc/systemd/system -maxdepth 1 -name game-rebalance.service -printf %f")) // setup.sh installs none
+	if !slices.Equal(enabled, append(rebalance, running, "trunkline.service")) {
 		s.t.Fatalf("the services %q run, and %q are enabled", running, enabled)
 	}
 	return running
