@@ -34,7 +34,8 @@ It does not upgrade Trunkline, or PostgreSQL to another major version.`
 func (c *liveUpdateHostsCommand) Run(ctx context.Context, w *cli) error {
 	update := deploy.Update{Reboot: c.Reboot}
 	if c.Host != nil {
-		if update.Host = *c.Host; update.Host == "" { // as from an unset variable in a script
+		update.Host = *c.Host
+		if update.Host == "" { // as from an unset variable in a script
 			return usageErrorf("--host requires a name; list the hosts with 'npm run status'")
 		}
 	}

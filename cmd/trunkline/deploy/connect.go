@@ -47,7 +47,8 @@ func connect(ctx context.Context, f *file, lines []hostLine, say progress, onTur
 	}
 
 	for i, h := range all {
-		if h.down = dials[i](); needsPrompt(h.down) {
+		h.down = dials[i]()
+		if needsPrompt(h.down) {
 			h.down = h.open(ctx, true)
 		}
 		if h.down != nil {

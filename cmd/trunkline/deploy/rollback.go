@@ -76,7 +76,8 @@ func (f *fleet) withoutBroken() *fleet {
 
 	working.down = slices.Clone(f.down)
 	for _, h := range f.hosts {
-		if h.down = problemOf(h); h.down != nil {
+		h.down = problemOf(h)
+		if h.down != nil {
 			f.say("Warning: skipping %v", h.wrap(h.down))
 			working.down = append(working.down, h)
 		}
