@@ -167,7 +167,7 @@ func (b *Backend) Run(ctx context.Context) error {
 }
 
 // run dials the nodes in turn with a backoff, and serves each tunnel until it ends. It returns nil when ctx ends, and an error when a node
-// rejects the backend for good. It also runs the load sampler and the store's checks. Before it returns, it evicts all rooms and waits
+// rejects the backend for good. It also runs the samplers and the store's checks. Before it returns, it evicts all rooms and waits
 // for their workers.
 func (b *Backend) run(ctx context.Context) error {
 	b.workers.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
@@ -176,6 +176,7 @@ func (b *Backend) run(ctx context.Context) error {
 	defer close(b.workers.stopped)
 	defer b.connector.nodes.Stop()
 
+	b.workers.Go(b.watchHandlers)
 	if b.cfg.Load != nil {
 		b.workers.Go(b.sampleLoad)
 	}

@@ -78,6 +78,7 @@ type failures struct {
 // even after a panic, it ends the handler's trace and marks the room as changed.
 func (fl *failures) catch(handler wire.Handler, run func()) (p *caughtPanic) {
 	defer func() {
+		fl.running.end()
 		value := recover()
 		if value != nil {
 			p = &caughtPanic{value, debug.Stack()}
@@ -91,6 +92,7 @@ func (fl *failures) catch(handler wire.Handler, run func()) (p *caughtPanic) {
 	}()
 
 	fl.excuse.reset()
+	fl.running.begin(handler)
 	run()
 	return nil
 }

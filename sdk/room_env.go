@@ -25,7 +25,8 @@ type roomEnv struct {
 	name roomName             // has its own lock
 	kind atomic.Pointer[kind] // nil until it is selected, which precedes the first handler
 
-	excuse excuse // excuse says what guards its fields
+	excuse  excuse // excuse says what guards its fields
+	running runningHandler
 
 	// mu guards att, uplinkAtt and up, and the fields of the room, its parts and its sessions that say so. It is taken after the locks of
 	// roomTable and stalls.

@@ -17,7 +17,7 @@ const (
 	stallCheckInterval = 100 * time.Millisecond
 )
 
-// stallCause is something that can block a room, other than its own handlers. It has a reason for clients, and a text for operators.
+// stallCause is something that can block a room. It has a reason for clients, and a text for operators.
 type stallCause struct {
 	reason wire.WaitReason // for its clients
 	text   string          // for the log and for operators, at most wire.MaxReason bytes
@@ -35,7 +35,7 @@ var (
 	stallCongestion    = stallCause{wire.WaitCongested, "the tunnel is congested, because the room sends more than its node can pass on"}
 )
 
-// stalls tracks the rooms that the SDK is blocking, and reports those that are blocked for stallAfter to the log and the node. Every wait
+// stalls tracks the rooms that are blocked, and reports those that stay so for stallAfter to the log and the node. Every wait
 // of a room's worker outside a handler's own code must be enclosed by begin and its end function. It is safe for concurrent use.
 type stalls struct {
 	// These never change.
@@ -49,27 +49,47 @@ type stalls struct {
 	log      stallLog
 }
 
-// stall records a period in which the SDK blocks a room without a break: its start, its causes, and what the node was told of it.
+// stall records a period in which a room is blocked without a break: its start, its causes, and what the node was told of it.
 type stall struct {
 	since  time.Time     // the start of the first wait
 	causes []*stallCause // oldest first
+	slow   handlerCall   // the call that blocks the room, or zero
 	told   *stallCause   // the cause that was last reported; nil until the stall is reported
 	toldOn *attachment   // the tunnel that knows of told, or nil
 }
 
+func (st *stall) isOver() bool { return len(st.causes) == 0 && st.slow == 0 }
+
 // cause returns the cause to report: the oldest one with the same reason as the newest. If a room waits for a commit in the course of a
-// longer wait, the report thus names the longer wait, which says why the room needs the commit.
+// longer wait, the report thus names the longer wait, which says why the room needs the commit. A slow handler takes precedence,
+// because a move waits for it, unless it is itself waiting to send.
 func (st *stall) cause() *stallCause {
+	if st.slow != 0 && !slices.Contains(st.causes, &stallCongestion) {
+		return slowCauses()[st.slow.handler()]
+	}
 	reason := st.causes[len(st.causes)-1].reason
 	return st.causes[slices.IndexFunc(st.causes, func(c *stallCause) bool { return c.reason == reason })]
 }
 
-// begin records that a room is blocked for the given cause, until the returned function is called or the room is gone. It starts the
-// goroutine that reports long waits, if necessary. The caller must not hold Room.mu.
+// begin records that a room is blocked for the given cause, until the returned function is called or the room is gone. The caller
+// must not hold Room.mu.
 func (s *stalls) begin(r *roomEnv, cause *stallCause) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	st := s.of(r)
+	st.causes = append(st.causes, cause)
+	return func() { s.end(r, st, cause) }
+}
 
+// noteSlow records that a call of a handler blocks its room, until the call returns.
+func (s *stalls) noteSlow(r *roomEnv, call handlerCall) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.of(r).slow = call
+}
+
+// of returns a room's stall. It creates that, and starts the goroutine that reports it, if necessary. The caller holds s.mu.
+func (s *stalls) of(r *roomEnv) *stall {
 	if s.rooms == nil {
 		s.rooms = make(map[*roomEnv]*stall)
 	}
@@ -78,13 +98,12 @@ func (s *stalls) begin(r *roomEnv, cause *stallCause) (end func()) {
 		st = &stall{since: time.Now()}
 		s.rooms[r] = st
 	}
-	st.causes = append(st.causes, cause)
 
 	if !s.watching {
 		s.watching = true
 		s.workers.Go(s.watch)
 	}
-	return func() { s.end(r, st, cause) }
+	return st
 }
 
 func (s *stalls) end(r *roomEnv, st *stall, cause *stallCause) {
@@ -92,7 +111,7 @@ func (s *stalls) end(r *roomEnv, st *stall, cause *stallCause) {
 	defer s.mu.Unlock()
 	i := slices.Index(st.causes, cause)
 	st.causes = slices.Delete(st.causes, i, i+1)
-	if len(st.causes) == 0 && s.rooms[r] == st {
+	if st.isOver() && s.rooms[r] == st {
 		s.remove(r, st)
 	}
 }
@@ -143,7 +162,10 @@ func (s *stalls) check() (lines []stallLine, more bool) {
 	now := time.Now()
 	stalled := 0
 	for r, st := range s.rooms {
-		if r.inPhase(phaseGone) {
+		if st.slow != r.running.current() {
+			st.slow = 0
+		}
+		if st.isOver() || r.inPhase(phaseGone) {
 			s.remove(r, st)
 		} else if now.Sub(st.since) >= stallAfter {
 			stalled++
@@ -235,5 +257,9 @@ func (l stallLine) write(log *slog.Logger) {
 		log.Info("no room is waiting any more")
 		return
 	}
-	log.Warn("rooms are waiting: "+l.cause.text, "reason", l.cause.reason.String(), "count", l.count, "rooms", l.rooms)
+	text := l.cause.text
+	if l.cause.reason == wire.WaitSlowHandler {
+		text += " has not returned yet"
+	}
+	log.Warn("rooms are waiting: "+text, "reason", l.cause.reason.String(), "count", l.count, "rooms", l.rooms)
 }

@@ -67,6 +67,8 @@ func newStallFixture(t *testing.T, pauseAfter time.Duration, transport string) *
 			switch string(data) {
 			case "slow":
 				time.Sleep(stallAfter * 3 / 2)
+			case "hang":
+				time.Sleep(2*slowAfter + 2*stallAfter)
 			case "tick":
 				r.Every(time.Hour, func(time.Duration) {})
 			}
@@ -172,12 +174,25 @@ func TestRoomReportsACongestedTunnel(t *testing.T) {
 }
 
 // Proves rule 44.1.
-func TestSlowHandlerIsNoStall(t *testing.T) {
+func TestRoomReportsASlowHandler(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		f := newStallFixture(t, time.Hour, "websocket")
 		f.start(t)
-		f.send([]byte("slow"))
-		f.awaitLine(t, "acked 1 2")
+		f.send([]byte("hang"))
+		f.stalls.awaitLine(t, `2 "slow-handler" Message`)
+		f.stalls.awaitLine(t, `2 "" `)
+	})
+}
+
+// Proves rule 44.1.
+func TestBriefHandlersAreNoStall(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		f := newStallFixture(t, time.Hour, "websocket")
+		f.start(t)
+		for range 4 {
+			f.send([]byte("slow"))
+		}
+		f.awaitLine(t, "acked 1 5")
 		f.stalls.mu.Lock()
 		defer f.stalls.mu.Unlock()
 		if len(f.stalls.lines) > 0 {

@@ -209,8 +209,8 @@
 // Lost before it acknowledges a message whose handler failed. With FeatureResume, B keeps a session for the resume window after a Close with
 // CodeAbnormal; see docs/internals/design/delivery.md. Without it, B sends Gap to each resumed session that may have missed messages.
 //
-// B sends Stall when a room has made no progress for a second, unless its own handler is the cause, and reports every ongoing stall again on
-// a new tunnel. It reports a slow function of the application with WaitSlowHandler.
+// B sends Stall when a room has made no progress for a second, and reports every ongoing stall again on a new tunnel. It reports a slow
+// handler or function of the application with WaitSlowHandler.
 //
 // After RoomStore, B handles all earlier messages and saves the room. It then sends the acknowledgements, one Handled per client, and
 // RoomRelease. The next backend skips the messages that those frames cover. Without FeatureSave, a room moves only if the operator passes

@@ -40,6 +40,9 @@ func (g *buggyGame) Run() error { return g.RunOn(harness.ThisProcess) }
 
 func (g *buggyGame) RunOn(sys harness.System) error {
 	has := func(r *sdk.Room, bug string) bool { return g.Bug == bug && strings.HasPrefix(r.Name(), g.In) }
+	ctx, shutDown := context.WithCancel(sys.Context())
+	defer shutDown()
+	hang := func() { <-ctx.Done() }
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{g.Addr}, Plain: true, Secret: sdk.Secret(g.Secret), BackendName: g.Name, Log: sys.Log(), Login: harness.Guests,
 	}, sdk.Handlers{
@@ -51,10 +54,17 @@ func (g *buggyGame) RunOn(sys harness.System) error {
 				panic("a bug")
 			case has(r, "load crashes"):
 				sys.Exit(1)
+			case has(r, "load hangs"):
+				hang()
+			case has(r, "tick hangs"):
+				r.Every(50*time.Millisecond, func(time.Duration) { hang() })
 			}
 			return nil
 		},
 		Join: func(r *sdk.Room, _ *sdk.Session) error {
+			if has(r, "join hangs") {
+				hang()
+			}
 			if has(r, "join panics") {
 				panic("a bug")
 			}
@@ -68,8 +78,6 @@ func (g *buggyGame) RunOn(sys harness.System) error {
 		return err
 	}
 
-	ctx, shutDown := context.WithCancel(sys.Context())
-	defer shutDown()
 	terminated := make(chan os.Signal, 1)
 	sys.Notify(terminated, syscall.SIGTERM)
 	go func() {
@@ -278,6 +286,30 @@ func TestRejectedJoinsStopPlay(t *testing.T) {
 			t.Errorf("the problems are %q", got)
 		}
 	})
+}
+
+// Proves rule 38.19.
+func TestHandlersThatHangStopPlay(t *testing.T) {
+	for _, bug := range []string{"load hangs", "join hangs", "tick hangs"} {
+		t.Run(bug, func(t *testing.T) {
+			testJudgedGame(t, func(t *testing.T, g *judgedGame) {
+				g.deploy(bug, "match:")
+				g.fill("profile", 10)
+				for i := range 4 {
+					g.join(i+1, fmt.Sprint("player-", i), fmt.Sprint("match:", i))
+				}
+				time.Sleep(25 * time.Second) // fake time, in which the waits become lasting
+				g.expectFor(3*time.Minute, "while the handlers hang", 503)
+				if got := codesOf(g.health(g.nodes[0])); !strings.Contains(got, "rooms-hung!") {
+					t.Errorf("the problems are %q", got)
+				}
+
+				g.deploy("", "")
+				time.Sleep(5 * time.Second) // fake time, in which the problem must clear
+				g.expectEverywhere("after the rollback", "")
+			})
+		})
+	}
 }
 
 // Rule 38.16: A crash loop stops play between the crashes too, and a node that has missed them agrees.

@@ -30,7 +30,7 @@ func (s *stuckRooms) has(room admin.Room) bool {
 	return found && epoch == room.Epoch
 }
 
-// probeAll probes the rooms on the old backends, because backends report no stalls of plain handlers.
+// probeAll probes the rooms on the old backends, because their SDK may be too old to report a slow handler.
 func (s *stuckRooms) probeAll(ctx context.Context) error {
 	rooms, err := s.cluster.rooms(ctx)
 	if err != nil {

@@ -573,7 +573,6 @@ export class Backend {
       },
       health: () => Math.max(this.#stop.signal.aborted ? DEGRADED : 0, router.store?.health ?? 0),
       heartbeat: () => {
-        router.rooms.forEach((room) => room.warnIfStuck());
         const sessions = router.sessionCount;
         return { sessions, permille: capacity && Math.floor(1000 * sessions / capacity) };
       },

@@ -8,6 +8,9 @@ export const MAX_REGION = 64;
 
 const MAX_REASON = 123, MAX_WARNINGS = 100;
 
+/** @param {any} value */
+export const isThenable = (value) => typeof value?.then === "function";
+
 /**
  * A close code with a reason. Throw a CloseError in `join` or `message` to disconnect a client, or in `load` to reject a room.
  * Clients reconnect later after codes 4100 to 4399, and give up after codes 4600 to 4999.

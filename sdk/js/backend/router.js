@@ -14,6 +14,7 @@ import { TunnelFetches } from "./requests/room-fetch.js";
 import { nameOf } from "./room/name.js";
 import { RoomState } from "./room/room.js";
 import { FairShare } from "./pacing/fair-share.js";
+import { SlowCalls } from "./room/slow-calls.js";
 import { CAUSES, Stalls } from "./room/stalls.js";
 import { logPostponement } from "./room/trace.js";
 import { Uplink } from "./tunnel/uplink.js";
@@ -65,6 +66,7 @@ export class Router {
     /** Handlers start only while the lease is held. */
     this.lease = new Lease(limits.grace, (change) => logGraceChange(log, change));
     this.stalls = new Stalls(log);
+    this.slowCalls = new SlowCalls(this.stalls);
     this.fairShare = new FairShare();
     /** A greedy user is delayed again and again. */
     this.shareWarnings = new LimitedWarning(LOG_INTERVAL_MS);

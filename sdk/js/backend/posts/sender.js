@@ -115,7 +115,7 @@ export class PostSender {
   }
 
   /** Whether the room is leaving, but still waits for its targets to answer its posts. */
-  get lingers() {
+  get #lingers() {
     return this.draining || this.#awaitsAnswers;
   }
 
@@ -333,7 +333,7 @@ export class PostSender {
 
   #sendReady() {
     const { phase, stored, uplink } = this.#room, { lease, stopping } = this.#router;
-    const isRunning = this.#state !== "stopped" && (phase === "active" || this.lingers);
+    const isRunning = this.#state !== "stopped" && (phase === "active" || this.#lingers);
     if (!this.#ready.size || !isRunning || stored?.abandoned || uplink.ended || stopping) return;
     if (!lease.held) return void this.#sendUnderLease();
 

@@ -8,7 +8,7 @@ import { escapeControls } from "../log.js";
 import { splitSessionKey } from "../sessions/key.js";
 import { TRACE, TRACE_BLOCKING, TRACE_BLOCKING_CALL } from "../tunnel/bodies.js";
 import { currentContext } from "./rejections.js";
-import { cleanName } from "./tracked.js";
+import { cleanName } from "./slow-calls.js";
 import { CAN_SAMPLE, watchdog } from "./watchdog.js";
 /** @import { Session } from "../api.js" */
 /** @import { Log } from "../backend.js" */

@@ -2,7 +2,7 @@
 //
 // A handler may also start such a wait and leave it to a callback, so the call itself proves nothing. But V8's async stack trace lists
 // the functions that await a promise, and the room's task loop is among them only in a deadlock. Without such a trace, as in a minified
-// bundle, the room just logs that a handler blocks it.
+// bundle, the handler is just reported as slow.
 
 import { currentContext } from "./rejections.js";
 /** @import { RoomState } from "./room.js" */

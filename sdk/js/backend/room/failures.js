@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isPromise } from "node:util/types";
 import { SurvivedErrors } from "./activity.js";
-import { CloseError, warnOnce } from "../checks.js";
+import { CloseError, isThenable, warnOnce } from "../checks.js";
 import { culpritOf } from "./failure-log.js";
 import { LimitedWarning } from "../pacing/limited-warning.js";
 import { RecentKeys } from "../collections/recent.js";
@@ -67,7 +66,7 @@ export class Failures {
     /** @type {FailureStreaks} */
     this.streaks = new FailureStreaks(room);
     /** @type {TrackedFunctions} */
-    this.functions = new TrackedFunctions(room, router.stalls, this.streaks);
+    this.functions = new TrackedFunctions(room, router.slowCalls, this.streaks);
   }
 
   /**
@@ -86,20 +85,30 @@ export class Failures {
         return this.#rejected(handler, error, session);
       }
       this.#logLimited(`unhandled rejection in a promise, timer or connection that ${nameInLog(handler)} of room ${this.#room.label} has started`, error);
-    }, this.streaks.has(handler) ? () => this.#endStreakOnSuccess(handler, call()) : call, this.running);
+    }, () => this.#watch(handler, call()), this.running);
   }
 
-  /** @template T @param {Handler} handler @param {T} result */
-  #endStreakOnSuccess(handler, result) {
-    if (!isPromise(result)) {
-      this.streaks.succeeded(handler);
+  /** Reports a handler that is slow to settle, and ends its streak of failures once it succeeds. @template T @param {Handler} handler @param {T} result */
+  #watch(handler, result) {
+    if (!isThenable(result)) {
+      this.#succeeded(handler);
       return result;
     }
+    const { slowCalls } = this.#router, call = slowCalls.begin(this.#room, nameInLog(handler), true);
     // A second reaction to the promise would end the async stack trace that DeadlockCheck reads.
-    return /** @type {T} */ (result.then((value) => {
-      this.streaks.succeeded(handler);
+    return /** @type {T} */ (Promise.resolve(result).then((value) => {
+      slowCalls.end(call);
+      this.#succeeded(handler);
       return value;
+    }, (error) => {
+      slowCalls.end(call);
+      throw error;
     }));
+  }
+
+  /** @param {Handler} handler */
+  #succeeded(handler) {
+    if (!this.streaks.isEmpty) this.streaks.succeeded(handler);
   }
 
   /** Counts an exception after which the room keeps running. @param {Failure["handler"]} handler @param {unknown} error */

@@ -38,7 +38,6 @@ import { Uplink } from "../tunnel/uplink.js";
 
 /** The time after which a busy room yields to other rooms and to the tunnel. */
 const TIME_SLICE_MS = 2;
-const STUCK_HEARTBEATS = 3;
 /** How many unreliable messages may wait for a tick. It is far below the backlog at which they are dropped. */
 const MAX_BATCH = 32;
 
@@ -79,7 +78,6 @@ export class RoomState {
   #lastPayer = "";
   /** The last change for which a user has asked for a commit. */
   #lastChange = { payer: "", number: 0 };
-  #heartbeatsInTask = 0;
   #initialized = false;
   #accepted = false;
   /** Whether the room's creation has begun but not succeeded. Nobody learns the ID of such a room, so the store must not keep it. */
@@ -253,7 +251,6 @@ export class RoomState {
     this.isInTask = false;
     this.trace.end();
     this.failures.running = undefined;
-    this.#heartbeatsInTask = 0;
 
     if (!payer || !this.stored || this.stored.changes === changesBefore) return;
     if (type === "unreliable" && !this.commits?.isHurried) return; // the periodic commit is nobody's fault
@@ -274,14 +271,6 @@ export class RoomState {
   async awaitLease() {
     while (this.paused) await this.#router.stalls.untilLease(this, this.#router.lease);
     return this.phase;
-  }
-
-  /** Logs a warning once if a handler outlasts several heartbeats. */
-  warnIfStuck() {
-    if (!this.#running || this.#router.stalls.has(this) || this.storeFails || this.posts.lingers) return;
-    this.#heartbeatsInTask++;
-    if (this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
-    this.#router.log.warn(`trunkline: a handler blocks room ${this.label}; check for a pending promise, such as the result of room.do`);
   }
 
   /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */

@@ -17,7 +17,7 @@ const REASONS = { "moving": 3, "loading": 6, "slow-store": 8, "no-lease": 9, "co
 
 /**
  * Something that can stop a room. `text` is for the log. The node gets `detail`, or else `text`, in at most 123 bytes.
- * @typedef {{ reason: keyof typeof REASONS, text: string, detail?: string }} Cause
+ * @typedef {{ reason: keyof typeof REASONS, text: string, detail?: string, isHandler?: boolean }} Cause
  */
 
 /** @satisfies {Record<string, Cause>} */
@@ -40,7 +40,7 @@ export const CAUSES = {
  */
 
 /**
- * Tracks which rooms are stalled by the SDK or a tracked function, and reports long stalls to the log and the node. Every wait in a room's
+ * Tracks which rooms are stalled by the SDK or their own code, and reports long stalls to the log and the node. Every wait in a room's
  * tasks, except in a handler's own code, must be wrapped in `during`.
  */
 export class Stalls {
@@ -53,11 +53,6 @@ export class Stalls {
   /** @param {Log} log */
   constructor(log) {
     this.#log = new StallLog(log);
-  }
-
-  /** @param {RoomState} room */
-  has(room) {
-    return this.#rooms.has(room);
   }
 
   /**
@@ -144,12 +139,12 @@ export class Stalls {
 
 /**
  * Returns a stall's oldest cause that has the same `reason` as its newest. A wait for a commit thus does not hide why the room needs it.
- * A slow function takes precedence, because commits and moves wait for it.
+ * Slow code takes precedence, because commits and moves wait for it, and a tracked function says more than the handler that awaits it.
  * @param {Stall} stall
  */
 function causeOf({ causes }) {
-  const newest = causes[causes.length - 1];
-  return causes.find((cause) => cause.reason === "slow-handler") ?? causes.find((cause) => cause.reason === newest.reason) ?? newest;
+  const newest = causes[causes.length - 1], slow = causes.filter((cause) => cause.reason === "slow-handler");
+  return slow.find((cause) => !cause.isHandler) ?? slow[0] ?? causes.find((cause) => cause.reason === newest.reason) ?? newest;
 }
 
 /**

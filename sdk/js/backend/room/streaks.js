@@ -35,11 +35,6 @@ export class FailureStreaks {
   }
 
   /** @param {string} name */
-  has(name) {
-    return this.#streaks.has(name);
-  }
-
-  /** @param {string} name */
   countOf(name) {
     const streak = this.#streaks.get(name);
     return streak && performance.now() - streak.at < EXPIRY_MS ? streak.count : 0;

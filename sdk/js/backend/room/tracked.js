@@ -1,16 +1,11 @@
 import { isPromise } from "node:util/types";
 import { CloseError } from "../checks.js";
-import { attributeRejections, outsideHandlers } from "./rejections.js";
+import { attributeRejections } from "./rejections.js";
+import { cleanName } from "./slow-calls.js";
 /** @import { RoomState } from "./room.js" */
-/** @import { Stalls } from "./stalls.js" */
+/** @import { PendingCall, SlowCalls } from "./slow-calls.js" */
 /** @import { FailureStreaks } from "./streaks.js" */
 
-/** A function that runs this long becomes a stall, which Stalls reports after its own delay. */
-const SLOW_MS = 2000;
-/** The size limit of a name in bytes, as in wire/function.go. */
-const MAX_NAME = 100;
-
-/** @typedef {{ name: string, since: number, endStall?: () => void }} PendingCall */
 /** @typedef {(result: any) => boolean} IsRefusal */
 
 /** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
@@ -18,24 +13,20 @@ export class TrackedFunctions {
   /** How many of the functions are on the stack. */
   depth = 0;
   #room;
-  #stalls;
+  #slowCalls;
   #streaks;
   #started = 0;
   /** The call that threw each error. @type {WeakMap<object, { name: string, serial: number }>} */
   #sources = new WeakMap();
   /** The last thrown value that a WeakMap cannot hold, such as a string, and the key that stands for it. @type {{ value: unknown } | undefined} */
   #primitive;
-  /** The asynchronous calls that are not slow yet, oldest first. @type {Set<PendingCall>} */
-  #pending = new Set();
   /** @type {PendingCall | undefined} */
   #newest;
-  /** All calls share one timer, which is never cleared, so that a call stays cheap. */
-  #hasTimer = false;
 
-  /** @param {RoomState} room @param {Stalls} stalls @param {FailureStreaks} streaks */
-  constructor(room, stalls, streaks) {
+  /** @param {RoomState} room @param {SlowCalls} slowCalls @param {FailureStreaks} streaks */
+  constructor(room, slowCalls, streaks) {
     this.#room = room;
-    this.#stalls = stalls;
+    this.#slowCalls = slowCalls;
     this.#streaks = streaks;
   }
 
@@ -80,11 +71,8 @@ export class TrackedFunctions {
 
   /** @param {string} name @param {number} serial @param {Promise<unknown>} promise @param {IsRefusal} [isRefusal] */
   #watch(name, serial, promise, isRefusal) {
-    /** @type {PendingCall} */
-    const call = { name, since: performance.now() };
-    this.#pending.add(call);
+    const call = this.#slowCalls.begin(this.#room, name, false);
     this.#newest = call;
-    if (!this.#hasTimer) this.#checkAfter(SLOW_MS);
 
     return promise.then((value) => {
       this.#settled(call);
@@ -99,9 +87,8 @@ export class TrackedFunctions {
 
   /** @param {PendingCall} call */
   #settled(call) {
-    this.#pending.delete(call);
+    this.#slowCalls.end(call);
     if (this.#newest === call) this.#newest = undefined;
-    call.endStall?.();
   }
 
   /** @param {string} name @param {unknown} result @param {IsRefusal} [isRefusal] */
@@ -120,27 +107,4 @@ export class TrackedFunctions {
     this.#sources.set(this.#keyOf(error), source);
     this.#streaks.failed(source.name, earlier);
   }
-
-  /** @param {number} ms */
-  #checkAfter(ms) {
-    this.#hasTimer = true;
-    outsideHandlers(() => setTimeout(() => this.#check(), ms).unref());
-  }
-
-  #check() {
-    this.#hasTimer = false;
-    for (const call of this.#pending) {
-      const left = call.since + SLOW_MS - performance.now();
-      if (left > 0) return this.#checkAfter(Math.ceil(left));
-
-      this.#pending.delete(call);
-      const name = cleanName(call.name), ended = new Promise((resolve) => call.endStall = () => resolve(null));
-      void this.#stalls.during(this.#room, { reason: "slow-handler", text: `${name} has not returned yet`, detail: name }, ended);
-    }
-  }
-}
-
-/** Truncates a name, and replaces the characters that could break a log line or a format string. @param {string} name */
-export function cleanName(name) {
-  return Buffer.from(name).toString("utf8", 0, MAX_NAME).replace(/[^\p{L}\p{N} ._$:/#-]/gu, "?");
 }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, UNRELIABLE } from "../codec.js";
 import { HANDLED, SEQUENCE, SILENT } from "../tunnel/bodies.js";
-import { CloseError } from "../checks.js";
+import { CloseError, isThenable } from "../checks.js";
 import { sessionKey, splitSessionKey } from "./key.js";
 import { Channel, SessionState } from "./session.js";
 /** @import { Frame } from "../codec.js" */
@@ -36,9 +36,6 @@ function remember(map, key, value) {
   map.set(key, value);
   if (map.size > MAX_ENDED_SESSIONS) map.delete(map.keys().next().value ?? "");
 }
-
-/** @param {any} value */
-const isThenable = (value) => typeof value?.then === "function";
 
 /** The sessions of one room. It turns their frames into tasks that call the room's handlers, and sends the room's broadcasts. */
 export class RoomSessions {

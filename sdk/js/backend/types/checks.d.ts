@@ -2,6 +2,8 @@
 export declare const MAX_MESSAGE: number;
 /** The size limit of a region's name, in bytes. */
 export declare const MAX_REGION = 64;
+/** @param {any} value */
+export declare const isThenable: (value: any) => boolean;
 /**
  * A close code with a reason. Throw a CloseError in `join` or `message` to disconnect a client, or in `load` to reject a room.
  * Clients reconnect later after codes 4100 to 4399, and give up after codes 4600 to 4999.

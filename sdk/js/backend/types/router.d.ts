@@ -6,6 +6,7 @@ import { StoreScanner } from "./commit/scan.js";
 import { Retries } from "./room/retries.js";
 import { RoomState } from "./room/room.js";
 import { FairShare } from "./pacing/fair-share.js";
+import { SlowCalls } from "./room/slow-calls.js";
 import { Stalls } from "./room/stalls.js";
 import type { Frame } from "./codec.js";
 import type { Log } from "./backend.js";
@@ -35,6 +36,7 @@ export declare class Router {
     /** Handlers start only while the lease is held. */
     lease: Lease;
     stalls: Stalls;
+    slowCalls: SlowCalls;
     fairShare: FairShare;
     /** A greedy user is delayed again and again. */
     shareWarnings: LimitedWarning;

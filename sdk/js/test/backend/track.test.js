@@ -101,6 +101,26 @@ test("only a slow function is a stall, until it ends", async () => {
   assert.deepEqual(stalls(), ["11 match.buy", "0 "]);
 });
 
+test("a handler that awaits for long is a stall, until it settles", async () => {
+  const { room, stalls, lines } = await start();
+  for (let i = 0; i < 5; i++) void room.do(() => sleep(1500));
+  await pass(8000);
+  assert.deepEqual(stalls(), []);
+
+  void room.do(() => ({ then: (resolve, reject) => sleep(10_000).then(bug).then(resolve, reject) })); // as a query builder returns
+  await pass(3200);
+  assert.deepEqual(stalls(), ["11 room.do"]);
+  assert.match(lines[0], /waiting \(slow-handler\): room\.do has not returned/);
+  await pass(7000);
+  assert.deepEqual(stalls(), ["11 room.do", "0 "]);
+});
+
+test("a load that hangs is a stall", async () => {
+  const { stalls } = await start({ load: () => new Promise(() => {}) });
+  await pass(3200);
+  assert.deepEqual(stalls(), ["11 load"]);
+});
+
 test("a refusal neither extends nor ends a streak", async () => {
   const { room, run, traces } = await start();
   for (let i = 0; i < 3; i++) {

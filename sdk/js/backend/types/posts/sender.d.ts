@@ -27,8 +27,6 @@ export declare class PostSender {
     /** Whether the room has been deleted, so that only its posts remain. */
     get outlivesRoom(): boolean;
     get draining(): boolean;
-    /** Whether the room is leaving, but still waits for its targets to answer its posts. */
-    get lingers(): boolean;
     /** Whether posts keep an idle room loaded, because they await their commit, are being sent, or are retried soon. */
     get keepsRoom(): boolean;
     /** The room's kind, as reported to the targets. For a deleted room, only the stored kind is known. */

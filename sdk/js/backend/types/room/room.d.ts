@@ -137,8 +137,6 @@ export declare class RoomState {
      * room, so a call must separate each wait from the next handler.
      */
     awaitLease(): Promise<"active" | "gone" | "loading" | "releasing">;
-    /** Logs a warning once if a handler outlasts several heartbeats. */
-    warnIfStuck(): void;
     /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
     save(): Promise<void>;
     /** Queues `create` or `load`, and reports the result to the node. @param {Start} start */

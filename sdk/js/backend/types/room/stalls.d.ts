@@ -15,10 +15,11 @@ export type Cause = {
     reason: keyof typeof REASONS;
     text: string;
     detail?: string;
+    isHandler?: boolean;
 };
 /**
  * Something that can stop a room. `text` is for the log. The node gets `detail`, or else `text`, in at most 123 bytes.
- * @typedef {{ reason: keyof typeof REASONS, text: string, detail?: string }} Cause
+ * @typedef {{ reason: keyof typeof REASONS, text: string, detail?: string, isHandler?: boolean }} Cause
  */
 /** @satisfies {Record<string, Cause>} */
 export declare const CAUSES: {
@@ -71,15 +72,13 @@ export type Stall = {
  * @typedef {{ since: number, causes: Cause[], told?: Cause, toldOn?: Tunnel }} Stall
  */
 /**
- * Tracks which rooms are stalled by the SDK or a tracked function, and reports long stalls to the log and the node. Every wait in a room's
+ * Tracks which rooms are stalled by the SDK or their own code, and reports long stalls to the log and the node. Every wait in a room's
  * tasks, except in a handler's own code, must be wrapped in `during`.
  */
 export declare class Stalls {
     #private;
     /** @param {Log} log */
     constructor(log: Log);
-    /** @param {RoomState} room */
-    has(room: RoomState): boolean;
     /**
      * Counts a room as stalled for a cause until a promise settles, and returns the promise's result.
      * @template T

@@ -20,8 +20,6 @@ export declare class FailureStreaks {
     constructor(room: RoomState);
     get isEmpty(): boolean;
     /** @param {string} name */
-    has(name: string): boolean;
-    /** @param {string} name */
     countOf(name: string): number;
     /** @param {string} name @param {number} [earlier] the failures known to precede this one */
     failed(name: string, earlier?: number): void;
