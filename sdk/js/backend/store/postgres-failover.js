@@ -9,6 +9,8 @@ import { Host, HostSelector } from "./postgres-hosts.js";
 /** @import { Server } from "./postgres-url.js" */
 
 const SESSION_SQL = "SELECT pg_catalog.pg_is_in_recovery()::text AS standby, pg_catalog.current_setting('transaction_read_only') AS read_only";
+/** How long a connection to a standby waits for the next probe. It survives a promotion, and shows that in one round trip instead of seven. */
+const KEEP_MS = 5000;
 
 /** @param {any} client @returns {Promise<Session>} */
 async function sessionOf(client) {
@@ -23,6 +25,10 @@ class Endpoint {
   #Client;
   #choices;
   #timeoutMs;
+  /** The connection of the last probe, if that has found a standby. @type {any} */
+  #kept;
+  /** @type {NodeJS.Timeout | undefined} */
+  #closing;
 
   /** @param {ClientClass} Client @param {Server} server @param {Record<string, any>} config @param {number} timeoutMs */
   constructor(Client, { sslChoices, ...address }, config, timeoutMs) {
@@ -33,8 +39,9 @@ class Endpoint {
     this.name = `${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
   }
 
-  /** Inspects a temporary connection. With sslmode=prefer or allow, it also finds out whether to use TLS. */
+  /** Inspects a connection outside the pool. With sslmode=prefer or allow, it also finds out whether to use TLS. */
   inspect() {
+    if (this.#kept) return this.#inspectOn(this.#kept);
     const [first, second] = this.#choices;
     return this.#inspectWith(first).catch((error) => second && rejectsTransport(error) ? this.#inspectWith(second) : Promise.reject(error));
   }
@@ -42,15 +49,41 @@ class Endpoint {
   /** @param {Record<string, unknown>} options */
   async #inspectWith(options) {
     const client = new this.#Client({ ...options, connectionTimeoutMillis: this.#timeoutMs, query_timeout: this.#timeoutMs });
-    client.on("error", () => {}); // the pending call fails too
+    client.on("error", () => this.#close(client)); // a pending call fails too
     try {
       await client.connect();
-      const session = await sessionOf(client);
-      this.options = options;
+    } catch (error) {
+      this.#close(client);
+      throw error;
+    }
+    this.options = options;
+    return this.#inspectOn(client);
+  }
+
+  /** @param {any} client */
+  async #inspectOn(client) {
+    clearTimeout(this.#closing);
+    let session;
+    try {
+      session = await sessionOf(client);
       return session;
     } finally {
-      client.end();
+      if (session?.standby) this.#keep(client);
+      else this.#close(client);
     }
+  }
+
+  /** @param {any} client */
+  #keep(client) {
+    this.#kept = client;
+    this.#closing = setTimeout(() => this.#close(client), KEEP_MS).unref();
+    client.unref();
+  }
+
+  /** @param {any} client */
+  #close(client) {
+    if (this.#kept === client) this.#kept = undefined;
+    client.end();
   }
 }
 

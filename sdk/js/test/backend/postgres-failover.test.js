@@ -1,0 +1,71 @@
+// test/postgres fails over between real servers.
+
+import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
+import { test } from "node:test";
+import { openFailoverPool } from "../../backend/store/postgres-failover.js";
+import { until } from "../clock.js";
+
+/** Returns a pool for two standbys, and the connections that its probes have opened to the second. */
+function openOnStandbys() {
+  const standbys = new Set(["first", "second"]), probes = [];
+
+  class Client extends EventEmitter {
+    isOpen = false;
+
+    constructor({ host, query_timeout: isProbe }) {
+      super();
+      this.host = host;
+      if (isProbe && host === "second") probes.push(this);
+    }
+
+    async connect() {
+      this.isOpen = true;
+    }
+
+    async query() {
+      assert.ok(this.isOpen);
+      const isStandby = standbys.has(this.host);
+      return { rows: [{ standby: String(isStandby), read_only: isStandby ? "on" : "off" }] };
+    }
+
+    end() {
+      this.isOpen = false;
+    }
+
+    unref() {}
+  }
+
+  class Pool extends EventEmitter {
+    constructor(options) {
+      super();
+      this.Client = options.Client;
+    }
+
+    connect() {
+      const client = new this.Client();
+      return new Promise((resolve, reject) => client.connect((error) => error ? reject(error) : resolve(client)));
+    }
+  }
+
+  const servers = [...standbys].map((host) => ({ host, port: 5432, sslChoices: [false] }));
+  const { connect } = openFailoverPool({ Pool, Client }, { servers, target: "read-write", timeoutMs: 5000 }, {});
+  return { connect, standbys, probes };
+}
+
+test("probes await a promotion on one connection", async () => {
+  const { connect, standbys, probes } = openOnStandbys();
+  for (let i = 0; i < 3; i++) await assert.rejects(connect(), /second:5432 is a standby/);
+  standbys.delete("second");
+  assert.equal((await connect()).host, "second");
+  assert.deepEqual(probes.map(({ isOpen }) => isOpen), [false]);
+});
+
+test("a probe's connection is replaced if it breaks, and closed once it is idle", async () => {
+  const { connect, probes } = openOnStandbys();
+  await assert.rejects(connect(), /is a standby/);
+  probes[0].emit("error", new Error("Connection terminated unexpectedly"));
+  await assert.rejects(connect(), /second:5432 is a standby/);
+  assert.deepEqual(probes.map(({ isOpen }) => isOpen), [false, true]);
+  await until(() => !probes[1].isOpen);
+});
