@@ -214,6 +214,16 @@ func TestProcessThatNeverListensIsKilled(t *testing.T) {
 	agent.awaitLog(`room=deaf err="nothing listened on port`)
 }
 
+func TestSlowStartIsNoHungHandler(t *testing.T) {
+	app := newProcessApp(t)
+	agent := app.startAgent(ProcessConfig{MaxRooms: 1, StartTimeout: 4 * time.Second})
+	_, err := app.tryJoin("deaf", "ann")
+	app.expectClose(err, wire.CodeTryLater, "failed to start")
+	if log := agent.log.String(); strings.Contains(log, "has not returned yet") {
+		t.Errorf("the start was reported as a hang:\n%s", log)
+	}
+}
+
 // Rule processes.5: A stopping agent lets its matches finish, and one without a lease stops them.
 func TestStoppingAgentFinishesItsMatchesAndStartsNone(t *testing.T) {
 	app := newProcessApp(t)

@@ -176,7 +176,9 @@ func (b *Backend) run(ctx context.Context) error {
 	defer close(b.workers.stopped)
 	defer b.connector.nodes.Stop()
 
-	b.workers.Go(b.watchHandlers)
+	if !b.runsProcesses() { // the agent's Join waits for the room's process, which the agent watches itself
+		b.workers.Go(b.watchHandlers)
+	}
 	if b.cfg.Load != nil {
 		b.workers.Go(b.sampleLoad)
 	}
