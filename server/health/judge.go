@@ -182,10 +182,7 @@ func countRooms(backends []backend) (rooms int) {
 
 // checkRooms adds the problem of the rooms with one trouble. predicate completes "3 rooms are", given their function.
 func (j *judgment) checkRooms(code admin.ProblemCode, t trouble, predicate string) {
-	rooms, _ := split(j.rooms, func(r badRoom) bool {
-		// A quarantine applies until it is lifted, but a deploy may have fixed a failure.
-		return r.Trouble == t && (t == quarantined || r.At.After(j.deployedAt))
-	})
+	rooms, _ := split(j.rooms, func(r badRoom) bool { return r.Trouble == t && j.isCurrent(r) })
 	if len(rooms) == 0 {
 		return
 	}
@@ -234,11 +231,16 @@ func (j *judgment) checkJoins() {
 	}
 }
 
+// isCurrent reports whether a room's trouble still applies. A quarantine does until it is lifted, but a deploy may have fixed a failure.
+func (f *facts) isCurrent(r badRoom) bool {
+	return r.Trouble == quarantined || r.At.After(f.deployedAt)
+}
+
 // isUnusable reports whether a room is evidence that its kind does not work.
 func (f *facts) isUnusable(r badRoom) bool {
 	isLasting := r.Trouble == quarantined || f.now.Sub(r.Since) >= lastingFor
 	isDisproved := f.kinds[kindOf(r.Name)].WorkedAt.Sub(r.At) > disprovedAfter
-	return r.IsUnusable && isLasting && !isDisproved && r.At.After(f.deployedAt)
+	return r.IsUnusable && isLasting && !isDisproved && f.isCurrent(r)
 }
 
 // evidence is what speaks against one kind of room.
@@ -265,11 +267,14 @@ func (f *facts) downKinds() map[string]bool {
 		return e
 	}
 	for _, r := range f.rooms {
-		if !f.isUnusable(r) {
-			continue
-		}
-		if e := add(r.Name, uint64(r.ID), r.Networks...); r.IsProven {
-			e.proven++
+		switch {
+		case !f.isUnusable(r):
+		case r.IsInOneCall: // one player may be the cause
+			add(r.Name, uint64(r.ID), r.Networks[:min(len(r.Networks), 1)]...)
+		case r.IsProven:
+			add(r.Name, uint64(r.ID), r.Networks...).proven++
+		default:
+			add(r.Name, uint64(r.ID), r.Networks...)
 		}
 	}
 	for _, r := range f.rejections {

@@ -88,6 +88,13 @@ func proven(r badRoom) badRoom {
 	return r
 }
 
+// throwing adds a match that ran before the last deploy, and in which one call keeps throwing.
+func throwing(networks ...uint32) change {
+	r := proven(unusable(failing, time.Minute, networks...))
+	r.IsInOneCall = true
+	return bad("match", 1, r)
+}
+
 // rejecting adds a rejection for each of several users, who are spread over some rooms and networks.
 func rejecting(cause rejectionCause, users, rooms, networks int) change {
 	return func(f *facts) {
@@ -168,7 +175,8 @@ func TestJudge(t *testing.T) {
 			given{crashing(3, 16*second, second, 200), backends(2, young), bad("match", 3, quarantine(5*second)), working("match", 400)},
 			"backends-crashing! rooms-quarantined",
 		},
-		{"a rollback has left quarantines", given{bad("match", 11, quarantine(minute)), deployed(second)}, "rooms-quarantined"},
+		{"a backend drains while every match is quarantined", given{bad("match", 11, quarantine(minute)), deployed(second)}, "rooms-quarantined!"},
+		{"new matches work beside old quarantines", given{bad("match", 11, quarantine(3*minute)), working("match", 1)}, "rooms-quarantined"},
 		{"a day's rare hangs, at night", given{bad("match", 11, quarantine(3*hour)), bad("match", 1, quarantine(second)), worked("match", second)}, "rooms-quarantined"},
 		{"quarantines beside nodes that do not report", given{bad("match", 2, quarantine(second)), working(anyKind, 50)}, "rooms-quarantined"},
 
@@ -176,7 +184,10 @@ func TestJudge(t *testing.T) {
 		{"a migration was rolled back", given{bad("match", 5, badRoom{Trouble: failing, Since: ago(hour), At: ago(minute)}), deployed(second)}, ""},
 		{"new rooms fail for several players", given{bad("match", 2, unusable(failing, minute, 1, 2, 3))}, "rooms-failing!"},
 		{"a stranger's rooms fail", given{bad("match", 100, unusable(failing, minute, 1))}, "rooms-failing"},
-		{"a call throws in every room", given{bad("match", 5, badRoom{Trouble: failing, Since: ago(hour), At: now})}, "rooms-failing"},
+		{"a call throws in rooms without players", given{bad("match", 5, badRoom{Trouble: failing, Since: ago(hour), At: now})}, "rooms-failing"},
+		{"a call throws in every match", given{throwing(1, 2), throwing(3, 4), throwing(5, 6), working("profile", 6)}, "rooms-failing!"},
+		{"a player makes a call throw in both matches", given{throwing(1, 2, 3), throwing(4, 5, 1)}, "rooms-failing"},
+		{"a stranger's calls throw in many rooms", given{throwing(1), throwing(1), throwing(1), throwing(1)}, "rooms-failing"},
 		{"slow calls in every room", given{bad("match", 5, unusable(hung, 5*second, 1, 2, 3))}, "rooms-hung"},
 		{"every room waits forever", given{bad("match", 5, unusable(hung, minute, 1, 2, 3))}, "rooms-hung!"},
 		{"the only room of the game fails", given{bad("world", 1, unusable(failing, minute, 1, 2, 3))}, "rooms-failing!"},

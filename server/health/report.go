@@ -68,11 +68,13 @@ type badRoom struct {
 	Since    time.Time   `json:"since"`
 	At       time.Time   `json:"at"` // of the latest failure
 
-	// IsUnusable means that the trouble affects everyone in the room, and not just some calls.
+	// IsUnusable means that the trouble keeps the room's players from playing.
 	IsUnusable bool `json:"isUnusable,omitzero"`
+	// IsInOneCall means that the room runs, but one function keeps throwing. Any of its players can cause that with bad input.
+	IsInOneCall bool `json:"isInOneCall,omitzero"`
 	// IsProven means that the room cannot be a stranger's invention: its own code has crashed a backend, or it ran before the last deploy.
 	IsProven bool     `json:"isProven,omitzero"`
-	Networks []uint32 `json:"networks,omitzero"` // of up to minNetworks of its players
+	Networks []uint32 `json:"networks,omitzero"` // of up to minNetworks of its players, or of its last ones
 }
 
 // kindUse describes the rooms of one kind that have players and work.
@@ -154,17 +156,20 @@ func (b *reportBuilder) addBrokenRooms() {
 
 		r := &badRoom{ID: id, Name: broken.Name}
 		if failure := broken.Failing; broken.Waiting != nil {
-			r.Trouble, r.Function, r.At, r.IsUnusable = hung, broken.Waiting.Function, b.now, true
+			r.Trouble, r.Function, r.At = hung, broken.Waiting.Function, b.now
 		} else {
 			r.Trouble, r.Function, r.At = failing, cmp.Or(failure.Function, failure.Step), failure.Time
-			r.IsUnusable = failure.Step != failure.Function || isVital(failure.Function)
+			r.IsInOneCall = failure.Step == failure.Function && !isVital(failure.Function)
 		}
 
 		r.Since, r.IsProven = readHistory(b.History.Room(app, id).Assignments, r.At, b.app(app).DeployedAt)
 		if earlier := b.previous.bad[key]; earlier != nil && r.At.Sub(earlier.At) < disprovedAfter {
 			r.Since = earliest(r.Since, earlier.Since)
 			r.IsProven = r.IsProven || earlier.IsProven && earlier.Trouble == r.Trouble // the history keeps few assignments
+			r.Networks = earlier.Networks
 		}
+		// A long job or a failing call is harmless in a room that has had no players.
+		r.IsUnusable = r.Trouble == failing && !r.IsInOneCall || len(r.Networks) > 0
 		b.bad[key] = r
 	}
 }
@@ -228,8 +233,8 @@ func (b *reportBuilder) addPlayers() {
 	}
 
 	for key, players := range b.Router.Owner().OccupiedRooms() {
-		if r := b.bad[key]; r != nil && r.IsUnusable {
-			r.Networks = networksOf(players)
+		if r := b.bad[key]; r != nil && r.Trouble != crashed {
+			r.IsUnusable, r.Networks = true, networksOf(players)
 			continue
 		}
 		b.app(key.App).addWorking(kindOf(b.Router.RoomName(key.App, key.ID)), b.now)

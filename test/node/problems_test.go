@@ -54,6 +54,8 @@ func (g *buggyGame) RunOn(sys harness.System) error {
 				panic("a bug")
 			case has(r, "load crashes"):
 				sys.Exit(1)
+			case has(r, "job is slow"):
+				time.AfterFunc(10*time.Second, func() { _ = r.Do(func() { chans.Sleep(ctx, time.Minute) }) })
 			case has(r, "load hangs"):
 				hang()
 			case has(r, "tick hangs"):
@@ -429,6 +431,21 @@ func TestHarmlessEventsAreNoProblem(t *testing.T) {
 }
 
 // Proves rule 38.18.
+func TestLongJobsWithoutPlayersDoNotStopPlay(t *testing.T) {
+	testJudgedGame(t, func(t *testing.T, g *judgedGame) {
+		leaves := []func(){g.join(1, "ann", "report:1"), g.join(1, "ann", "report:2")}
+		time.Sleep(5 * time.Second) // the rooms run
+		g.deploy("job is slow", "report:")
+		time.Sleep(5 * time.Second) // the rooms move
+		for _, leave := range leaves {
+			leave()
+		}
+		g.expectFor(40*time.Second, "during the jobs", 200)
+		g.expectEverywhere("at the end", "rooms-hung")
+	})
+}
+
+// Proves rule 38.18.
 func TestStrangerCannotStopPlay(t *testing.T) {
 	testJudgedGame(t, func(t *testing.T, g *judgedGame) {
 		g.fill("odd", 20)
@@ -485,16 +502,9 @@ func TestSeparateWaitsOfARoomAreNotOneHang(t *testing.T) {
 	harness.Start(t, "waiting", exec.Command("node", "testdata/waiting.mjs", n.Tunnel, g.app.Secret), nil)
 	harness.WaitFor(t, "the backend", func() bool { return n.Backends(g.app)["waiting"].Connected })
 
-	connect := func(i int) *harness.Client {
-		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(10+i))}}
-		return g.app.Connect(t, sdk.ClientConfig{
-			Addrs: []string{"ws://" + n.Client}, StayAtNode: true, Dial: dialer.DialContext,
-			Room: "match:1", Token: g.app.IssueToken(t, n, fmt.Sprint("player-", i)),
-		})
-	}
-	player := connect(0)
-	connect(1)
-	connect(2)
+	player := g.connectFrom(0, "match:1")
+	g.connectFrom(1, "match:1")
+	g.connectFrom(2, "match:1")
 
 	// Nothing asks for the health until each wait has been reported.
 	for _, pause := range []time.Duration{0, 12 * time.Second} {
@@ -510,4 +520,45 @@ func TestSeparateWaitsOfARoomAreNotOneHang(t *testing.T) {
 			t.Fatalf("a short wait stops play: %+v", health.Problems)
 		}
 	}
+}
+
+// Proves rule 38.19.
+func TestTypedCallsThatFailInEveryMatchStopPlay(t *testing.T) {
+	t.Parallel()
+	testenv.NeedTools(t, "node")
+	// The first call that hangs fails after functionTimeout, and its player gives up.
+	for bug, calls := range map[string]int{"throws": 3, "hangs": 1} {
+		t.Run(bug, func(t *testing.T) {
+			t.Parallel()
+			g := &polledGame{t: t, nodes: harness.NewCluster(t, 1, harness.NewServe).Start(), app: harness.NewApp(bug)}
+			n := g.nodes[0]
+			harness.Start(t, bug, exec.Command("node", "testdata/broken-move.mjs", n.Tunnel, g.app.Secret, t.TempDir(), bug), nil)
+			harness.WaitFor(t, "the backend", func() bool { return n.Backends(g.app)[bug].Connected })
+
+			var players []*harness.Client
+			for i := range 3 {
+				player := g.connectFrom(i, fmt.Sprint("match:", i))
+				player.SendText(t, `{"page":"aaaaaaaaaaaaaaaa","n":1,"settled":0}`)
+				for call := range calls {
+					player.SendText(t, fmt.Sprintf(`{"page":"aaaaaaaaaaaaaaaa","n":%d,"settled":0,"call":"move"}`, call+2))
+				}
+				players = append(players, player)
+			}
+			harness.WaitWithin(t, time.Minute, "the calls to stop play", func() bool { return codesOf(g.health(n)) == "rooms-failing!" })
+
+			for _, player := range players {
+				player.Stop()
+			}
+			g.expectFor(3*time.Second, "after the players have left", 503)
+		})
+	}
+}
+
+// connectFrom joins a room on a real node, as the player with the given number, who has an address of their own.
+func (g *polledGame) connectFrom(player int, room string) *harness.Client {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(10+player))}}
+	return g.app.Connect(g.t, sdk.ClientConfig{
+		Addrs: []string{"ws://" + g.nodes[0].Client}, StayAtNode: true, Dial: dialer.DialContext,
+		Room: room, Token: g.app.IssueToken(g.t, g.nodes[0], fmt.Sprint("player-", player)),
+	})
 }

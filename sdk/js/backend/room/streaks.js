@@ -6,7 +6,7 @@ import { FEATURE_TRACE, TRACE } from "../tunnel/bodies.js";
 /** The kind of the Trace frame that names a room's failing function. */
 const FAILING = 21;
 /** A function is failing once it has thrown this many times in a row. */
-const MIN_FAILURES = 3;
+export const MIN_FAILURES = 3;
 /** A streak expires this long after its last failure, as does the node's record of it. */
 const EXPIRY_MS = 600_000;
 /** The minimum time between two reports of the same function. */

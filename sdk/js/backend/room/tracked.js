@@ -2,9 +2,13 @@ import { isPromise } from "node:util/types";
 import { CloseError } from "../checks.js";
 import { attributeRejections } from "./rejections.js";
 import { cleanName } from "./slow-calls.js";
+import { MIN_FAILURES } from "./streaks.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { PendingCall, SlowCalls } from "./slow-calls.js" */
 /** @import { FailureStreaks } from "./streaks.js" */
+
+/** A function that fails after this long, as at a time limit, counts as failing at once. Its players would give up before a streak. */
+const HUNG_MS = 10_000;
 
 /** @typedef {(result: any) => boolean} IsRefusal */
 
@@ -80,7 +84,8 @@ export class TrackedFunctions {
       return value;
     }, (error) => {
       this.#settled(call);
-      this.#failed(name, serial, error);
+      const hasHung = performance.now() - call.since >= HUNG_MS;
+      this.#failed(name, serial, error, hasHung ? MIN_FAILURES : 0);
       throw error;
     });
   }

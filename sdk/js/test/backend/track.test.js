@@ -121,6 +121,16 @@ test("a load that hangs is a stall", async () => {
   assert.deepEqual(stalls(), ["11 load"]);
 });
 
+test("a function that fails after a long wait is failing at once", async () => {
+  const { run, traces } = await start();
+  void run(1, "match.buy", () => sleep(5000).then(bug));
+  await pass(6000);
+  assert.deepEqual(traces(FAILING), []);
+  void run(1, "match.move", () => sleep(15_000).then(bug));
+  await pass(16_000);
+  assert.deepEqual(traces(FAILING), ["match.move"]);
+});
+
 test("a refusal neither extends nor ends a streak", async () => {
   const { room, run, traces } = await start();
   for (let i = 0; i < 3; i++) {

@@ -1,4 +1,6 @@
 import type { RoomState } from "./room.js";
+/** A function is failing once it has thrown this many times in a row. */
+export declare const MIN_FAILURES = 3;
 export type UnloadedStreaks = Map<bigint, {
     streaks: Map<string, {
         count: number;

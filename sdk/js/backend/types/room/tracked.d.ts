@@ -2,9 +2,6 @@ import type { RoomState } from "./room.js";
 import type { SlowCalls } from "./slow-calls.js";
 import type { FailureStreaks } from "./streaks.js";
 export type IsRefusal = (result: any) => boolean;
-/** @import { RoomState } from "./room.js" */
-/** @import { PendingCall, SlowCalls } from "./slow-calls.js" */
-/** @import { FailureStreaks } from "./streaks.js" */
 /** @typedef {(result: any) => boolean} IsRefusal */
 /** Runs the functions passed to `room.track`, records their outcomes, and reports slow ones as stalls. */
 export declare class TrackedFunctions {

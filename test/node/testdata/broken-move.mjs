@@ -1,0 +1,20 @@
+// A game of typed rooms whose call `move` either "throws" or "hangs".
+import { directoryBucket, serve } from "../../../sdk/js/backend/backend.js";
+import { Room, call, handlersOf } from "../../../sdk/js/rooms/server/rooms.js";
+
+const [nodes, secret, directory, bug] = process.argv.slice(2);
+
+class Match extends Room {
+  state = { turn: 0 };
+
+  move = call(async () => {
+    if (bug === "hangs") await new Promise(() => {});
+    throw new Error("a bug");
+  });
+
+  view() {
+    return this.state;
+  }
+}
+
+serve({ nodes, secret, plain: true, name: bug, store: directoryBucket(directory) }, handlersOf({ match: Match }));
