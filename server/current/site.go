@@ -71,18 +71,20 @@ func (s *Site) trustsTable() bool {
 
 func (s *Site) forward(w http.ResponseWriter, r *http.Request, current []string) {
 	leases := s.cluster.Nodes().Leases()
-	i := slices.IndexFunc(current, func(node string) bool { return leases[node].ID != 0 })
-	if i < 0 {
+	var hosts []string
+	for _, node := range current {
+		if id := leases[node].ID; id != 0 {
+			hosts = append(hosts, strconv.FormatUint(uint64(id), 10))
+		}
+	}
+	if len(hosts) == 0 {
 		respondUnavailable(w)
 		return
 	}
 
 	proxy := httputil.ReverseProxy{
-		Transport: s.transport,
-		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL.Scheme, r.Out.URL.Host = "http", strconv.FormatUint(uint64(leases[current[i]].ID), 10)
-			r.Out.Body, r.Out.ContentLength = nil, 0 // a site reads none
-		},
+		Transport:    failover{s.transport, hosts},
+		Rewrite:      func(r *httputil.ProxyRequest) { r.Out.Body, r.Out.ContentLength = nil, 0 }, // a site reads none
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { respondUnavailable(w) },
 		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
