@@ -64,6 +64,27 @@ func TestRollbackFinishesOnAHostThatItHadSkipped(t *testing.T) {
 	}
 }
 
+// The live release may be the faulty one, and the unfinished deploy an attempt to fix it.
+func TestRollbackThatStaysAtTheLiveReleaseSaysHowToGoFurther(t *testing.T) {
+	const good, live, advice = "20270101-000000", "20270102-000000", "npm run rollback -- --to 20270101-000000"
+	for _, start := range []string{"true", "false"} {
+		h := hostAt("192.0.2.1", "", release{name: good}, release{name: live}, release{name: "20270103-000000", isPending: true})
+		h.nodeID, h.status.NodeID, h.live = "fra-1", "fra-1", live
+		h.shell = localHost(t, "", "list_origins() { :; }; trunkline() { echo {}; }; publish() { :; }; "+
+			`rm() { [ "$2" = `+rollbackFile+` ] || command rm "$@"; }; start_backend() { `+start+"; }").shell
+		var lastLine string
+		f := fleetOf(h)
+		f.reference, f.say = h, func(format string, args ...any) { lastLine = fmt.Sprintf(format, args...) }
+
+		if err := newReleases(f, Config{}).rollBack(""); err != nil {
+			lastLine = err.Error()
+		}
+		if !strings.Contains(lastLine, advice) {
+			t.Errorf("if the start returns %s, the rollback ends with %q", start, lastLine)
+		}
+	}
+}
+
 // fakeSession lists its backends, lets every other step succeed, and records the steps' names.
 type fakeSession struct {
 	backends   []admin.Backend

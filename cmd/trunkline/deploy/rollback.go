@@ -104,18 +104,33 @@ func (r *releases) rollBack(to string) error {
 		return err
 	}
 
-	if to == "" {
-		// A rollback that was interrupted after it published, or that skipped a host, must not go back a second time.
-		if wasMissed || r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
-			return r.switchTo(r.live)
-		}
-		earlier := kept.where(func(k KeptRelease) bool { return k.Name < r.live && !k.Pending && !k.Reverted })
-		if len(earlier) == 0 {
-			return errors.New("there is no earlier release")
-		}
-		target = earlier[0]
+	if to != "" {
+		return r.returnTo(target)
 	}
-	return r.returnTo(target)
+	earlier := kept.where(func(k KeptRelease) bool { return k.Name < r.live && !k.Pending && !k.Reverted })
+	// A rollback that was interrupted after it published, or that skipped a host, must not go back a second time.
+	if wasMissed || r.hasUnfinishedRelease() || r.first(func(h *host) bool { return h.rollback == r.live }) != nil {
+		return r.returnToLive(earlier)
+	}
+	if len(earlier) == 0 {
+		return errors.New("there is no earlier release")
+	}
+	return r.returnTo(earlier[0])
+}
+
+// returnToLive cleans up after an unfinished command. It says how to go further, because the live release may be the faulty one.
+func (r *releases) returnToLive(earlier history) error {
+	err := r.switchTo(r.live)
+	if len(earlier) == 0 {
+		return err
+	}
+	advice := fmt.Sprintf("The last deploy or rollback was unfinished, so this one only returns to release %s. "+
+		"To go further back, run 'npm run rollback -- --to %s'", r.live, earlier[0].Name)
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, advice)
+	}
+	r.say("%s.", advice)
+	return nil
 }
 
 func (r *releases) returnTo(target KeptRelease) error {
