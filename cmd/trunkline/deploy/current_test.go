@@ -23,15 +23,19 @@ func fleetWithout(t *testing.T) *fleet {
 		h.env = h.env.with(variables{"APP_SECRET": "secret", "DATABASE_URL": fmt.Sprintf(database, server)})
 		h.env = h.env.with(variables{"BACKEND_FALLBACK_URL": "wss://game.example.com", "BACKEND_FALLBACK_ADDRESSES": "192.0.2.2:443,others"})
 		h.status.Status = admin.Status{NodeID: h.nodeID, Ready: true, CurrentNodes: []string{"fra-1", "fra-2", "fra-3"}}
-		role := nodeRole{file: f.file, names: f.file.certificateNames(), isClustered: true}
-		var err error
-		h.config, err = parseNodeConfig(h.config.with(role.settingsFor(h)))
-		testenv.Check(t, err)
+		configureNode(t, f, h)
 		f.hosts = append(f.hosts, h)
 	}
 	f.hosts[1].down = errDisconnected
 	f.hosts, f.down, f.reference = []*host{f.hosts[0], f.hosts[2]}, []*host{f.hosts[1]}, f.hosts[0]
 	return f
+}
+
+func configureNode(t *testing.T, f *fleet, h *host) {
+	role := nodeRole{file: f.file, names: f.file.certificateNames(), isClustered: true}
+	var err error
+	h.config, err = parseNodeConfig(h.config.with(role.settingsFor(h)))
+	testenv.Check(t, err)
 }
 
 func partialDeployment(f *fleet) *deployment {
@@ -68,6 +72,50 @@ func TestSetupWaitsForAHostThatIsDown(t *testing.T) {
 		change(d)
 		if err := d.checkPartial(); !errors.Is(err, errDisconnected) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestConnectionLimitCannotRiseWhileAHostIsDown(t *testing.T) {
+	for _, c := range []struct {
+		processes  int
+		pool       string
+		isRejected bool
+	}{{2, "", false}, {4, "", false}, {5, "", true}, {1, "40", false}, {1, "50", true}} {
+		d := partialDeployment(fleetWithout(t))
+		d.fleet.file.processes.count, d.env.variables["DATABASE_POOL"] = c.processes, c.pool
+		for _, h := range d.fleet.hosts {
+			configureNode(t, d.fleet, h)
+		}
+		work, err := d.findSetup()
+		if err != nil || (work != "") != c.isRejected || c.isRejected && !strings.Contains(work, "max_connections") {
+			t.Errorf("%+v: got %q, %v", c, work, err)
+		}
+	}
+}
+
+// A missing SSH key must not take a host's rooms away.
+func TestDeploySkipsAWorkingHostOnlyOnRequest(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodeError                    string
+		isOutdated, drop, isRejected bool
+	}{
+		"only SSH fails":    {isRejected: true},
+		"with --drop":       {drop: true},
+		"its node is down":  {nodeError: "timeout"},
+		"it has no backend": {isOutdated: true},
+	} {
+		d := partialDeployment(fleetWithout(t))
+		d.Drop = c.drop
+		for _, h := range d.fleet.hosts {
+			h.shell = localHost(t, "", "trunkline() { echo {}; }; try_port() { echo open; }").shell
+			h.status.Cluster = admin.ClusterStatus{Cluster: "game", Nodes: []admin.NodeStatus{{NodeID: "fra-1"}, {NodeID: "fra-2", Error: c.nodeError}}}
+			if c.isOutdated {
+				h.status.CurrentNodes = []string{"fra-1", "fra-3"}
+			}
+		}
+		if err := d.checkPartial(); (err != nil) != c.isRejected || err != nil && !strings.Contains(err.Error(), "--drop") {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

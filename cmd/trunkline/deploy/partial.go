@@ -1,8 +1,11 @@
 package deploy
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/trunkline-edge/trunkline/admin"
 )
 
 // While a host is down, a deploy only releases the game on the others. It sets nothing up, because a restart of a node or a change to the
@@ -23,7 +26,7 @@ func (d *deployment) checkPartial() error {
 	}
 
 	if !d.Drop {
-		if err := f.checkDrops(nil); err != nil {
+		if err := errors.Join(f.checkSkippedAreDown(), f.checkDrops(nil)); err != nil {
 			return err
 		}
 	}
@@ -32,6 +35,18 @@ func (d *deployment) checkPartial() error {
 	}
 	f.say("While a host is down, the settings of the nodes, the database and the backups stay as they are.")
 	return d.env.findSecret(f)
+}
+
+// checkSkippedAreDown fails if a host still serves the game, and only its SSH fails, as when a workflow lacks its key.
+func (f *fleet) checkSkippedAreDown() error {
+	for _, h := range f.down {
+		isUp := slices.ContainsFunc(f.cluster().Nodes, func(n admin.NodeStatus) bool { return n.NodeID == h.nodeID && n.Error == "" })
+		if isUp && !f.isOutdated(h) {
+			return fmt.Errorf("%w\nIts node is up, so skipping it would take a working host out of service. "+
+				"Fix your SSH access, or repeat the command with --drop", h.wrap(h.down))
+		}
+	}
+	return nil
 }
 
 // findSetup describes the first work that needs every host, if there is any.
@@ -60,7 +75,19 @@ func (d *deployment) findSetup() (work string, err error) {
 	if isKept, err := d.store.keep(f); err != nil || !isKept {
 		return "changes the store", err
 	}
+	if d.store.usesOwnDatabase() && d.needsMoreConnections() {
+		return "raises the database's max_connections for more processes or a larger DATABASE_POOL", nil
+	}
 	return "", nil
+}
+
+// needsMoreConnections compares the new release with those that the hosts keep. It takes the hosts that are down to be like the others.
+func (d *deployment) needsMoreConnections() bool {
+	f := d.fleet
+	limit := func(processes processSettings, env *environment) int {
+		return connectionLimit(f.backendCount(processes)*(len(f.hosts)+len(f.down))/len(f.hosts), env.poolSize(f))
+	}
+	return limit(f.file.processes, d.env) > limit(processSettings{}, &environment{})
 }
 
 func (d *deployment) applyPartial() error {

@@ -175,13 +175,13 @@ func (s processSettings) mostProcesses(m machine) int {
 }
 
 // backendCount returns the most processes that one release runs on all hosts. Two releases run during a rollout.
-func (f *fleet) backendCount() (count int) {
+func (f *fleet) backendCount(s processSettings) (count int) {
 	for _, h := range f.hosts {
 		var m machine
 		if h.shell != nil {
 			m, _ = h.machine() // only a lost connection fails, which the host's next step reports
 		}
-		count += f.file.processes.mostProcesses(m)
+		count += s.mostProcesses(m)
 	}
 	return count
 }

@@ -190,7 +190,7 @@ func (s *store) provide(f *fleet, change StoreChange, poolSize int) error {
 }
 
 func (s *store) setUpDatabase(f *fleet, poolSize int) (err error) {
-	connections := connectionLimit(f.backendCount(), poolSize)
+	connections := connectionLimit(f.backendCount(f.file.processes), poolSize)
 	if s.copies != nil {
 		err = s.copies.setUp(connections)
 	} else {
