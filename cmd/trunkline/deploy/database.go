@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -42,6 +43,7 @@ type databaseState struct {
 	id           string // the system identifier, which all copies share
 	isCopy       bool   // its data belongs to Patroni
 	runsPatroni  bool
+	isPaused     bool // its Patroni neither fails over nor starts PostgreSQL
 	isEtcdMember bool
 	wasWarned    bool // a deploy has said that it is a single point of failure
 }
@@ -49,9 +51,12 @@ type databaseState struct {
 func parseDatabaseState(facts map[string]string) databaseState {
 	word := func(name string) string { return strings.TrimSpace(facts[name]) }
 	version, id, _ := strings.Cut(word("database-data"), " ")
+	var settings struct{ Pause bool }
+	_ = json.Unmarshal([]byte(facts["patroni-settings"]), &settings) // empty without Patroni
 	return databaseState{
 		version: cmp.Or(word("database-version"), version), id: id, isCopy: version != "" && word("database-version") == "",
 		runsPatroni: word("patroni") == "enabled", isEtcdMember: word("etcd") != "", wasWarned: word("database-warned") != "",
+		isPaused: settings.Pause && word("patroni") == "enabled",
 	}
 }
 

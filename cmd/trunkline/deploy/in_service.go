@@ -47,6 +47,9 @@ func (s inService) require(ctx context.Context) error {
 	if err := errors.Join(s.checkNotRestoring(), s.checkReleases()); err != nil {
 		return err
 	}
+	if s.first(func(h *host) bool { return h.database.isPaused }) != nil {
+		return errors.New("no host can stop while Patroni is paused; see " + pauseManual)
+	}
 	if err := s.await(ctx, settleWait); err != nil {
 		return fmt.Errorf("%w\nStopping a host now could stop the game. Fix that first; 'npm run status' says how", err)
 	}

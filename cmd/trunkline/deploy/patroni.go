@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	patronictl = "patronictl -c /etc/game/failover/patroni.yaml"
+	patronictl  = "patronictl -c /etc/game/failover/patroni.yaml"
+	pauseManual = databaseManual + "#patroni-is-paused"
 	// patroniWait allows for a failover, or for a standby to start once it has the data.
 	patroniWait = 90 * time.Second
 	// reinitWait allows for Patroni to delete a stale copy. patronictl succeeds even if Patroni has rejected the request.

@@ -33,6 +33,19 @@ func TestRealPatroniSurvivesAnUpdateOfPostgreSQL(t *testing.T) {
 	})
 }
 
+func TestRealPatroniIsKnownToBePaused(t *testing.T) {
+	c := startPatroniCluster(t)
+	for _, command := range []string{"pause", "resume"} {
+		c.on(c.hosts[0], "patroni_control "+command+" game")
+		for _, h := range c.hosts {
+			c.await(h.name+" to report the "+command, func() bool {
+				facts := parseFacts(c.on(h, "trunkline() { false; }; describe_host "+h.address.String()))
+				return parseDatabaseState(facts).isPaused == (command == "pause")
+			})
+		}
+	}
+}
+
 // With the slots of 0.8.0, the partition also invalidates the standby's.
 func TestRealPatroniStandbyReturnsAfterALongPartition(t *testing.T) {
 	c := startPatroniCluster(t, "--set", "postgresql.use_slots=true")

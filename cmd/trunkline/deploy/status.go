@@ -52,8 +52,9 @@ type HostStatus struct {
 	Restoring  bool        `json:"restoring,omitempty"`
 
 	Copy          CopyRole      `json:"databaseCopy,omitempty"`
-	Standby       string        `json:"standbyState,omitempty"`  // why its copy is not replicating: one of the values of standbyState
-	DatabaseError string        `json:"databaseError,omitempty"` // why it cannot query the database
+	Standby       string        `json:"standbyState,omitempty"`   // why its copy is not replicating: one of the values of standbyState
+	DatabaseError string        `json:"databaseError,omitempty"`  // why it cannot query the database
+	Paused        bool          `json:"failoverPaused,omitempty"` // an operator has paused Patroni
 	EtcdMember    bool          `json:"etcdMember,omitempty"`
 	EtcdFails     bool          `json:"etcdFails,omitempty"` // its member is down or has no quorum
 	Backups       *BackupStatus `json:"backups,omitempty"`   // nil unless it makes backups
@@ -228,7 +229,7 @@ func (v *survey) describe() HostStatus {
 	}
 	h.Release, h.Restoring, h.Disks, h.answer = v.live, v.isRestoring, v.disks, v.answer
 	h.DatabaseError, h.EtcdFails = v.databaseError, v.database.isEtcdMember && !v.hasQuorum
-	h.EtcdMember = v.database.isEtcdMember
+	h.EtcdMember, h.Paused = v.database.isEtcdMember, v.database.isPaused
 	if store, _, err := recordedStore(v.host); err == nil {
 		h.servers = store.endpoints()
 	}

@@ -44,6 +44,9 @@ func (d *diagnosis) restoreFix() string {
 }
 
 func (d *diagnosis) checkCopies() {
+	if slices.ContainsFunc(d.reached, func(h HostStatus) bool { return h.Paused }) {
+		d.add("failover-paused", "", "Patroni is paused, so the database does not fail over, or start after a reboot.", "Resume it: "+pauseManual)
+	}
 	_, hasPrimary := d.withCopy(CopyPrimary)
 	for _, h := range d.reached {
 		if h.EtcdFails {

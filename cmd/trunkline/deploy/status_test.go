@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -98,6 +99,28 @@ func TestHostThatMissedADeployIsOutdated(t *testing.T) {
 		}
 		if s := summarize(f, surveys, time.Now()); s.Hosts[0].Outdated != c.want || s.Hosts[1].Outdated || s.Release != liveRelease {
 			t.Errorf("%s: got release %s and the hosts %+v", c.name, s.Release, s.Hosts[:2])
+		}
+	}
+}
+
+func TestPausedPatroniIsReportedAndStopsMaintenance(t *testing.T) {
+	for settings, want := range map[string]bool{`{"ttl": 20, "pause": true}`: true, `{"ttl": 20, "pause": false}`: false, `{"ttl": 20}`: false, "": false} {
+		f, surveys := deployedSurveys(t)
+		hosts := &fleet{file: f, reference: surveys[0].host}
+		for _, v := range surveys[:2] {
+			v.database = parseDatabaseState(map[string]string{"patroni": "enabled", "patroni-settings": settings})
+			v.shell = localHost(t, "", "trunkline() { false; }").shell
+			hosts.hosts = append(hosts.hosts, v.host)
+		}
+		problems := findProblems(summarize(f, surveys, time.Now()))
+		if slices.ContainsFunc(problems, func(p Problem) bool { return p.Code == "failover-paused" }) != want {
+			t.Errorf("with %s, the problems are %+v", settings, problems)
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // so that it does not wait for the nodes
+		if err := (inService{fleet: hosts}).require(ctx); strings.Contains(fmt.Sprint(err), "Patroni is paused") != want {
+			t.Errorf("with %s, the check before a restart returns %v", settings, err)
 		}
 	}
 }

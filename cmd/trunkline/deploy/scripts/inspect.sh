@@ -46,6 +46,7 @@ describe_host() {
   fact database-data describe_data
   fact database-warned ls /etc/game/database/warned
   fact patroni systemctl is-enabled game-patroni
+  fact patroni-settings cat /var/lib/postgresql/*/game/patroni.dynamic.json
   fact etcd ls -d /var/lib/game-etcd/member
   fact restore ls /opt/game/restore
   fact move ls /opt/game/move
