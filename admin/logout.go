@@ -13,7 +13,7 @@ const logoutTimeout = 5 * time.Second
 // Logout describes a console login that has ended before its cookie expired.
 type Logout struct {
 	Login      string    // the login's ID, which has only letters and digits
-	Credential string    // identifies the app secret or share link that granted the login; empty for an operator
+	Credential string    // identifies the app secret that granted the login; the same for all share links, and empty for an operator
 	Expires    time.Time // when the login's cookies have expired, so that the logout can be forgotten
 }
 
@@ -28,6 +28,9 @@ func (s *Server) serveLogout(w http.ResponseWriter, r *http.Request) {
 	}
 
 	logout := Logout{Login: caller.login, Credential: caller.fingerprint, Expires: expires}
+	if caller.ReadOnly {
+		logout.Credential = sharePrefix // links may be public, so together they get only one credential's quota of logouts
+	}
 	if latest := time.Now().Add(cookieLifetime); expires.Before(latest) {
 		logout.Expires = latest // this cookie may have replaced one that lasts longer
 	}

@@ -127,6 +127,21 @@ func TestLogoutsAreBounded(t *testing.T) {
 	}
 }
 
+func TestShareLinksCannotKeepAnAppFromLoggingOut(t *testing.T) {
+	n, c := startNode(t)
+	app := createApp(t, c, "game")
+	for range 3 {
+		share, err := c.ShareApp(t.Context(), app.ID, admin.ShareRequest{DurationSeconds: 3600})
+		harness.Check(t, err)
+		for range 64 {
+			callAdmin(t, n, "DELETE /v1/console/login", logIn(t, n, "share", share.Token), "")
+		}
+	}
+	if status, _, _ := callAdmin(t, n, "DELETE /v1/console/login", logIn(t, n, "appSecret", app.Secret), ""); status != http.StatusNoContent {
+		t.Errorf("the app's logout has status %d", status)
+	}
+}
+
 // consoleActions repeats the routes beyond appRoutes that an operator's cookie may write to, so that none opens by mistake.
 var consoleActions = []string{"POST /v1/rooms/{room}/move", "POST /v1/drain", "POST /v1/members/{node}/drain"}
 
