@@ -48,6 +48,7 @@ func (n *Node) awaitVoters(ctx context.Context) {
 		n.log.Warn("this node is ready although voters are still missing; check 'trunkline status' before you stop another node")
 		break
 	}
+	_ = n.state.update(func(s *nodeState) { s.AwaitsVoters = false }) // after a failure, the next start only repeats the wait
 	n.awaitsVoters.Store(false)
 }
 

@@ -111,6 +111,22 @@ func TestNewNodeWaitsForTheSuccessorOfAStoppingVoter(t *testing.T) {
 	})
 }
 
+func TestNewNodeKeepsWaitingAfterARestart(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := formReady(t, 3, 5)
+		stopping := c.Follower()
+		testenv.Check(t, stopping.Get().AnnounceStop(t.Context()))
+		n := c.Add("n4", "eu").Start()
+		n.WaitJoined()
+		if n.Restart().WaitJoined().CheckVoters() == nil {
+			t.Error("the restart has made the new node ready while a voter is stopping")
+		}
+
+		stopping.Crash()
+		waitReady(c, n)
+	})
+}
+
 func TestNodesThatCannotAddAVoteAreReadyImmediately(t *testing.T) {
 	for _, size := range []struct{ nodes, maxVoters int }{{1, 5}, {3, 5}, {3, 1}} {
 		t.Run(fmt.Sprintf("%d nodes/at most %d voters", size.nodes, size.maxVoters), func(t *testing.T) {

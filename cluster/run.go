@@ -90,9 +90,12 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 		return err
 	}
 
-	isNew := !n.state.get().Joined
+	before := n.state.get()
+	isNew := !before.Joined || before.AwaitsVoters
+	awaitsVoters := isNew && n.expectsFaultTolerance()
 	err := n.state.update(func(s *nodeState) {
 		s.Joined = true
+		s.AwaitsVoters = awaitsVoters
 		s.Recovered = false
 		s.Stopped = min(s.Stopped, id-1) // a recovery may have lowered the IDs of leases
 		n.syncStateFromTable(s)
@@ -107,9 +110,9 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	n.port.Reauthorize() // a node with a lease checks its peers' keys more strictly
 	n.log.Info("this node is a member of the cluster", "cluster", n.keys.Name(),
 		"lease", uint64(id), "number", lease.Number, "boot", lease.Boot, "server", n.state.get().Server)
-	n.awaitsVoters.Store(isNew && n.expectsFaultTolerance())
+	n.awaitsVoters.Store(awaitsVoters)
 	close(n.joined)
-	if n.awaitsVoters.Load() {
+	if awaitsVoters {
 		n.awaitVoters(ctx)
 	}
 	return nil

@@ -27,6 +27,8 @@ type nodeState struct {
 	Copy      bool `json:"copy,omitempty"`      // this directory is a copy of a running node's, according to the leader
 	Recovered bool `json:"recovered,omitempty"` // the cluster was recovered from this directory, and the node has not rejoined yet
 
+	AwaitsVoters bool `json:"awaits_voters,omitempty"` // so that a restart does not make a new node ready; see CheckVoters
+
 	OnlyVoter     bool   `json:"only_voter,omitempty"`
 	OnlyVoterTerm uint64 `json:"only_voter_term,omitempty"` // the term in which OnlyVoter last changed
 
