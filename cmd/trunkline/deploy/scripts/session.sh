@@ -56,7 +56,7 @@ work_directory() { echo "$work"; }
 
 # A step inherits the lock, so it keeps other deploys out even if it outlives its connection.
 lock() {
-  flock --wait "$1" 9 || fail "another deploy or rollback is running on this host; try again when it has finished"
+  flock --wait "$1" 9 || fail "another deploy or rollback is running on this host, or update-hosts or retire; wait for it, or stop it with Ctrl-C"
 }
 
 unlock() { flock --unlock 9; }
