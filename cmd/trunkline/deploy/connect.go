@@ -16,7 +16,7 @@ const closeLimit = 2 * time.Second
 
 var errInterrupted = errors.New("interrupted")
 
-// connect opens a session to each of the lines, and is the only way to get one. A host that it cannot reach is down: it goes into the
+// connect opens a session to each of the lines, and is how every command starts. A host that it cannot reach is down: it goes into the
 // fleet's down instead of its hosts, and the command goes on without it. The caller must close the fleet.
 //
 // It dials all hosts concurrently without prompts, and then takes them in order, so that ssh prompts for a host only when its turn comes.

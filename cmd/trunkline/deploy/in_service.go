@@ -83,8 +83,7 @@ func (s inService) check() error {
 }
 
 func (s inService) checkNode(h *host) error {
-	h.status = nodeStatus{}
-	if err := h.query(&h.status, "status"); err != nil {
+	if err := h.refreshStatus(); err != nil {
 		return err
 	}
 	if !h.status.Ready {

@@ -68,7 +68,7 @@ func (f *fleet) findOne(name string) (*host, error) {
 	var all, matching []string
 	for _, h := range slices.Concat(f.hosts, f.down) {
 		all = append(all, fmt.Sprintf("%s (%s)", h, h.region))
-		if h.isCalled(name) || h.nodeID != "" && strings.EqualFold(h.nodeID, name) {
+		if h.hasName(name) {
 			matches, matching = append(matches, h), append(matching, h.name)
 		}
 	}

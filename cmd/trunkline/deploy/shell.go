@@ -30,7 +30,7 @@ const (
 // errDisconnected means that a step's result is unknown. The host finishes the step regardless.
 var errDisconnected = errors.New("the SSH connection failed")
 
-// stepError is a step that has failed. Callers decide by its status, and only show its log.
+// stepError is a step that has failed.
 type stepError struct {
 	step   string
 	status int

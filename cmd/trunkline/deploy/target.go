@@ -29,7 +29,7 @@ func (t Target) connect(ctx context.Context, isEnough func(*host) bool) (*fleet,
 	if len(lines) == 0 {
 		lines = f.hosts
 	}
-	isSelected := func(h *host) bool { return !byNodeID || strings.EqualFold(h.nodeID, t.Host) }
+	isSelected := func(h *host) bool { return !byNodeID || h.hasName(t.Host) }
 
 	reached := connect(ctx, f, lines, nil, func(h *host) bool {
 		if h.down != nil {
@@ -94,6 +94,11 @@ func (t Target) choose(ctx context.Context) (chosen *host, hangUp func(), err er
 		return nil, nil, errors.New("no reachable host has a running node; see 'npm run logs -- --source node', or choose a host with --host")
 	}
 	return chosen, hosts.close, nil
+}
+
+// hasName is like isCalled, but also accepts the ID of the host's node.
+func (h *host) hasName(name string) bool {
+	return h.isCalled(name) || h.nodeID != "" && strings.EqualFold(h.nodeID, name)
 }
 
 func (h hostLine) isCalled(name string) bool {
