@@ -39,7 +39,7 @@ func TestRealPatroniIsKnownToBePaused(t *testing.T) {
 		c.on(c.hosts[0], "patroni_control "+command+" game")
 		for _, h := range c.hosts {
 			c.await(h.name+" to report the "+command, func() bool {
-				facts := parseFacts(c.on(h, "trunkline() { false; }; describe_host "+h.address.String()))
+				facts := parseFacts(c.on(h, "trunkline() { false; }; systemctl() { echo enabled; }; describe_host "+h.address.String()))
 				return parseDatabaseState(facts).isPaused == (command == "pause")
 			})
 		}
