@@ -37,19 +37,24 @@ func Rollback(ctx context.Context, cfg Config, to string) error {
 		}
 		err := hosts.where(func(h *host) bool { return h.fullDisk != "" }).each(func(h *host) error {
 			hosts.say("Warning: %v", h.checkDisk())
-			return h.call("rm", "-f", reserveFile)
+			if err := h.call("rm", "-f", reserveFile); err != nil || h.status.Ready {
+				return err
+			}
+			return h.call("await_node") // it has exited for lack of space, and systemd restarts it
 		})
 		if err != nil {
 			return err
 		}
 
 		r := newReleases(hosts, cfg)
-		r.stopWait = rollbackStopWait
+		if !cfg.Force { // without a rollout, the backends still have rooms to save
+			r.stopWait = rollbackStopWait
+		}
 		if err := r.rollBack(to); err != nil {
 			return err
 		}
 		// The backends of a skipped host have no rooms now, and may be hung. They cannot be disabled on a full disk.
-		_ = listed.where(func(h *host) bool { return h.down != nil }).each(func(h *host) error { return h.call("stop_backends", rollbackStopWait) })
+		_ = listed.where(func(h *host) bool { return h.down != nil }).each(func(h *host) error { return h.call("stop_backends", r.stopWait) })
 		return nil
 	})
 }
