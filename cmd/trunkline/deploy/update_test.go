@@ -119,3 +119,11 @@ func TestFailedRestartLeavesTheHostInService(t *testing.T) {
 		}
 	}
 }
+
+// A deploy puts a retired host back into service without changing its node's settings.
+func TestDeployEnablesTheNodeOfARetiredHost(t *testing.T) {
+	h := localHost(t, "fra", `systemctl() { echo "$*"; }`)
+	if out, err := h.run("start_node"); err != nil || !strings.Contains(out, "enable --quiet trunkline") {
+		t.Errorf("got %q, %v", out, err)
+	}
+}

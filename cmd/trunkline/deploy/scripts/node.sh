@@ -60,8 +60,11 @@ prepare() {
   systemctl daemon-reload
 }
 
-# This does not wait for the node, which may need the other nodes for a quorum.
-start_node() { systemctl start --no-block trunkline; }
+# This does not wait for the node, which may need the other nodes for a quorum. A retirement may have disabled it.
+start_node() {
+  systemctl enable --quiet trunkline
+  systemctl start --no-block trunkline
+}
 
 # restart_node CONFIG [upgrade] restarts the node with a new configuration file, and optionally with the uploaded package.
 restart_node() {
