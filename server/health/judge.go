@@ -187,8 +187,11 @@ func (j *judgment) checkRooms(code admin.ProblemCode, t trouble, predicate strin
 		return
 	}
 
-	stopping, others := split(rooms, func(r badRoom) bool { return j.isUnusable(r) && j.down[kindOf(r.Name)] })
-	p := admin.Problem{Code: code, StopsPlay: len(stopping) > 0, Rooms: examples(append(stopping, others...))}
+	stopping, _ := split(rooms, func(r badRoom) bool { return j.isUnusable(r) && j.down[kindOf(r.Name)] })
+	if len(stopping) > 0 { // the others would hide the cause
+		rooms = stopping
+	}
+	p := admin.Problem{Code: code, StopsPlay: len(stopping) > 0, Rooms: examples(rooms)}
 	p.Message = subject(len(rooms), "room") + " " + fmt.Sprintf(predicate, commonest(rooms))
 	for _, r := range rooms {
 		p.Since = earliest(p.Since, r.Since)

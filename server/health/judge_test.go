@@ -214,6 +214,14 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestOutageIsDescribedByTheRoomsThatCauseIt(t *testing.T) {
+	harmless := badRoom{Trouble: failing, Function: "profile.rename", Since: ago(time.Hour), At: now}
+	p := judge(factsWith(bad("profile", 9, harmless), bad("match", 2, unusable(failing, time.Minute, 1, 2, 3)))).Problems[0]
+	if p.Message != `2 rooms are failing in "match.view".` || !p.Since.Equal(ago(time.Minute)) {
+		t.Errorf("the problem is %+v", p)
+	}
+}
+
 func TestProblemNamesItsCauseAndTheNextCommand(t *testing.T) {
 	hanging := []change{bad("match", 1, quarantine(time.Minute)), bad("match", 1, quarantine(time.Second))}
 	want := admin.Problem{
