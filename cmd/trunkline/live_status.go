@@ -62,7 +62,7 @@ func (c *liveStatusCommand) report(w *cli, s deploy.Status) error {
 			}
 			writeRow(t)
 		}
-		writeProblems(t, s.Problems)
+		writeProblems(t, s)
 	})
 	switch n := len(s.Problems); {
 	case err != nil || n == 0:
@@ -179,11 +179,14 @@ func formatFreeDisk(disks []deploy.Disk) string {
 	return fmt.Sprintf("%.1f GiB (%d%%)", float64(d.Free)/(1<<30), d.Free*100/max(d.Size, 1))
 }
 
-func writeProblems(t io.Writer, problems []deploy.Problem) {
-	if len(problems) == 0 {
+func writeProblems(t io.Writer, s deploy.Status) {
+	switch {
+	case s.Deploying:
+		writeRow(t, "The nodes, releases and standby are not checked until the other command has finished.")
+	case len(s.Problems) == 0:
 		writeRow(t, "Nothing needs attention.")
 	}
-	for _, p := range problems {
+	for _, p := range s.Problems {
 		lines := []string{"! " + strings.TrimPrefix(p.Host+": ", ": ") + p.Message}
 		if len(p.Rooms) > 0 {
 			var rooms []string

@@ -78,6 +78,11 @@ It needs three hosts.
 	if err := c.report(&term.cli, s); err != nil || !strings.HasSuffix(term.out.String(), "Nothing needs attention.\n") {
 		t.Errorf("without problems, got %v and:\n%s", err, term.out.String())
 	}
+
+	s.Deploying = true
+	if err := c.report(&term.cli, s); err != nil || !strings.HasSuffix(term.out.String(), "until the other command has finished.\n") {
+		t.Errorf("during a deploy: %v\n%s", err, term.out.String())
+	}
 }
 
 func TestLiveStatusSuggestsCommandsForTheSameFile(t *testing.T) {
