@@ -68,7 +68,7 @@ type Deps struct {
 	// MayAttach, if set, can reject a backend whose secret is valid. It must not block.
 	MayAttach func(app wire.AppID, secret wire.Secret, from netip.Addr) bool
 	// IsOutdated, if set, reports whether the named backend must wait, because its host has missed a release. It must not block.
-	IsOutdated func(backendName string) bool
+	IsOutdated func(app wire.AppID, backendName string) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
 	OnAttached func(wire.BackendID)
 	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.

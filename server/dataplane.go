@@ -180,7 +180,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	p.moves = moves.NewDispatcher(n.cluster, n.log)
 	deps.Follow = p.moves.Follow
 	deps.Gate = p.departure
-	deps.IsOutdated = func(backendName string) bool { return current.IsOutdatedBackend(n.cluster, backendName) }
+	deps.IsOutdated = func(app wire.AppID, name string) bool { return current.IsOutdatedBackend(n.cluster, app, name) }
 	deps.Probe = routerCalls{n.cluster.Nodes()}.probeBackend
 	deps.Targets = p.moves
 	deps.Slots = p.slots

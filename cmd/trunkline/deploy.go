@@ -16,7 +16,7 @@ type gameFlag struct {
 
 type deployFileFlags struct {
 	gameFlag
-	Drop bool `help:"Whether to go on even if the file lacks a live host, the DNS zone or the backup bucket, or keeps fewer backups."`
+	Drop bool `help:"Whether to go on even if the file lacks a live host, the DNS zone or the backup bucket, or keeps fewer backups, or SSH to a running host fails."`
 }
 
 func (f deployFileFlags) runOnHosts(ctx context.Context, w *cli, cfg deploy.Config, run func(context.Context, deploy.Config) error) error {

@@ -116,7 +116,7 @@ type Deps struct {
 	// MayAttach, if set, can reject a backend whose secret is valid. It must not block.
 	MayAttach func(app wire.AppID, secret wire.Secret, from netip.Addr) bool
 	// IsOutdated, if set, reports whether the named backend must wait, because its host has missed a release. It must not block.
-	IsOutdated func(backendName string) bool
+	IsOutdated func(app wire.AppID, backendName string) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches.
 	OnAttached func(wire.BackendID)
 	// OnProcess, if set, is called on a tunnel's reader with each report of an agent.

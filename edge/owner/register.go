@@ -60,7 +60,7 @@ func (r *registrar) ServeTunnel(ctx context.Context, reg *tunnel.Registration, c
 	case !r.env.TakesTunnel():
 		refusal = refusedDraining
 		conn.Close(wire.CodeRestart.String()) // this code lets a native backend keep its previous tunnel
-	case r.deps.IsOutdated != nil && r.deps.IsOutdated(reg.BackendName):
+	case r.deps.IsOutdated != nil && r.deps.IsOutdated(app, reg.BackendName):
 		refusal = refusedOutdated
 		conn.Close(refusal)
 	default:

@@ -15,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const recordName = "current-nodes"
@@ -43,11 +44,11 @@ func Read(c *cluster.Node) (record admin.CurrentNodes) {
 }
 
 // IsOutdatedBackend reports whether a deploy has started the named backend on a host that lacks the live release.
-func IsOutdatedBackend(c *cluster.Node, name string) bool {
+func IsOutdatedBackend(c *cluster.Node, app wire.AppID, name string) bool {
 	parts := deployedName.FindStringSubmatch(name)
 	if parts == nil {
 		return false
 	}
-	nodes := Read(c).Nodes
-	return len(nodes) > 0 && !slices.Contains(nodes, parts[1])
+	record := Read(c)
+	return record.App == app.String() && len(record.Nodes) > 0 && !slices.Contains(record.Nodes, parts[1])
 }

@@ -24,9 +24,9 @@ func TestHostThatMissedADeployServesNothingOld(t *testing.T) {
 			c[i].Args = append(c[i].Args, "--static", sites[i])
 		}
 		c.Start().WaitHealthy()
-		outdated := c[2]
+		outdated, app := c[2], harness.NewApp("game")
 		record := func(nodes ...string) {
-			harness.Check(t, c[0].AdminAPI().SetCurrentNodes(t.Context(), admin.CurrentNodes{Nodes: nodes, Static: sites[2]}))
+			harness.Check(t, c[0].AdminAPI().SetCurrentNodes(t.Context(), admin.CurrentNodes{Nodes: nodes, App: app.ID, Static: sites[2]}))
 		}
 		if _, page := outdated.Get("/", ""); page != "old" || outdated.Status().CurrentNodes == nil {
 			t.Fatalf("without a record, the node serves %q and reports %+v", page, outdated.Status())
@@ -45,12 +45,12 @@ func TestHostThatMissedADeployServesNothingOld(t *testing.T) {
 		})
 
 		// Its backends may also connect through another host's node.
-		app := harness.NewApp("game")
 		for name, n := range map[string]*harness.Node{"20270101-000000-n3": outdated, "20270101-000000.2-n3": c[0]} {
 			harness.Backend{App: app, Name: name, Addrs: []string{n.Tunnel}}.StartOn(t, n.Host)
 		}
 		harness.Backend{App: app, Name: "20270102-000000-n1"}.Attach(t, outdated)
 		harness.Backend{App: app, Name: "worker-n3"}.Attach(t, outdated)
+		harness.Backend{App: harness.NewApp("other"), Name: "20270101-000000-web"}.Attach(t, c[0])
 		time.Sleep(time.Minute) // fake time, in which the backend retries
 		if backends := c[0].Backends(app); len(backends) != 2 || !strings.Contains(c[0].Log(), "outdated_host") {
 			t.Fatalf("the backends are %+v", backends)

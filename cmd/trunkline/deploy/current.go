@@ -45,7 +45,7 @@ func (f *fleet) recordCurrent() error {
 	if len(f.where(obeys).hosts) < len(f.hosts) {
 		nodes = nil
 	}
-	if err := recorder.call(append([]string{"trunkline", "set-current-nodes", "--site", pagePath}, nodes...)...); err != nil {
+	if err := recorder.call(append([]string{"trunkline", "set-current-nodes", "--app", appID, "--site", pagePath}, nodes...)...); err != nil {
 		return err
 	}
 	for _, h := range f.hosts {

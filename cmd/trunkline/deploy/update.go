@@ -59,7 +59,7 @@ func UpdateHosts(ctx context.Context, cfg Config, update Update) error {
 
 // plan returns the hosts that need something, once the user has accepted any pause.
 func (u *updater) plan(ctx context.Context) (due []*host, err error) {
-	selected := u.where(func(h *host) bool { return u.Host == "" || h.isCalled(u.Host) || strings.EqualFold(h.nodeID, u.Host) })
+	selected := u.where(func(h *host) bool { return u.Host == "" || h.hasName(u.Host) })
 	if len(selected.hosts) == 0 && len(u.down) == 0 {
 		return nil, fmt.Errorf("no host in %s matches --host %.64q", u.file.path, u.Host)
 	}
