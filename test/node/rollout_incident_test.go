@@ -3,6 +3,7 @@
 package node
 
 import (
+	"context"
 	"os/exec"
 	"strings"
 	"sync"
@@ -69,6 +70,29 @@ func (g *game) expectRescue(change func(*rollout.Config)) {
 	}
 }
 
+// hang makes the rooms of a release with the fault "stuck" hang, and waits until their backend has reported that.
+func (g *game) hang() {
+	g.t.Helper()
+	for _, p := range g.players {
+		p.SendText(g.t, "wait")
+	}
+	for _, p := range g.players {
+		harness.WaitFor(g.t, "the room to hang", func() bool { return g.explain(p.room).Waiting != nil })
+	}
+}
+
+// betweenHangs is a cluster whose list of rooms shows no waits. A typed room looks like that whenever one call has timed out, and the next
+// has only begun to hang.
+type betweenHangs struct{ rollout.API }
+
+func (c betweenHangs) Rooms(ctx context.Context, app, after string, limit int) (admin.RoomList, error) {
+	list, err := c.API.Rooms(ctx, app, after, limit)
+	for i := range list.Rooms {
+		list.Rooms[i].Waiting = nil
+	}
+	return list, err
+}
+
 // Rule 48.3: A rollout needs nothing from the old backends. It succeeds while they hang, crash or have lost their node, and the rooms that
 // they have got quarantined run after it.
 func TestARolloutReplacesAReleaseThatIsDown(t *testing.T) {
@@ -118,6 +142,32 @@ func TestARolloutReplacesAReleaseThatIsDown(t *testing.T) {
 			p.count++
 			p.Expect(g.t, p.reply("new"))
 			g.expectBackend(p, "new")
+		}
+	})
+
+	inGo(t, nodes, "its rooms are between two hangs", func(g *game) {
+		g.attach(release{Name: "old", Fault: "stuck"})
+		g.joinMany("room %d", 2)
+		g.attachPrepared(release{Name: "new"})
+		g.hang()
+
+		report, err := g.rollOutThrough(g.t.Context(), betweenHangs{nodes[0].AdminAPI()}, onProgress("trying the first", func() {
+			g.t.Error("a stuck room is a canary")
+		}))
+		if err != nil || report.Moved != 2 {
+			g.t.Errorf("got %+v and %v, want both rooms moved", report, err)
+		}
+	})
+
+	inGo(t, nodes, "the watch of a stuck room includes its forced move", func(g *game) {
+		g.attach(release{Name: "old", Fault: "stuck"})
+		g.join("match", "")
+		g.attachPrepared(release{Name: "new"})
+		g.hang()
+
+		report, err := g.rollOutPromptly(func(cfg *rollout.Config) { cfg.Watch = 10 * time.Second })
+		if err != nil || report.Moved != 1 {
+			g.t.Errorf("got %+v and %v, want the room moved", report, err)
 		}
 	})
 

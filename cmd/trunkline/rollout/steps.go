@@ -16,7 +16,8 @@ const (
 	// maxPasses limits how often the rollout looks for the rooms that have started on the old backends meanwhile, before the switch and
 	// again after it.
 	maxPasses = 3
-	// leastWatch is how long the new backends must stay up before the switch even if they get no room, unless Config.Watch is shorter.
+	// leastWatch is how long the new backends must stay up before the switch even if they get no room, and how long a stuck room is
+	// watched at least, unless Config.Watch is shorter.
 	leastWatch = 2 * time.Second
 )
 

@@ -23,14 +23,15 @@ type stuckRooms struct {
 
 // has reports whether a room has failed a probe, or its backend reports a function that does not return.
 func (s *stuckRooms) has(room admin.Room) bool {
-	if room.Waiting != nil && room.Waiting.Reason == wire.WaitSlowHandler.String() {
-		return true
-	}
 	epoch, found := s.epochs.Load(room.Room)
-	return found && epoch == room.Epoch
+	return found && epoch == room.Epoch || hasSlowHandler(room)
 }
 
-// probeAll probes the rooms on the old backends, because their SDK may be too old to report a slow handler.
+func hasSlowHandler(room admin.Room) bool {
+	return room.Waiting != nil && room.Waiting.Reason == wire.WaitSlowHandler.String()
+}
+
+// probeAll probes the rooms on the old backends, because a hang is reported only after seconds, and never by an older SDK.
 func (s *stuckRooms) probeAll(ctx context.Context) error {
 	rooms, err := s.cluster.rooms(ctx)
 	if err != nil {
@@ -45,11 +46,17 @@ func (s *stuckRooms) probeAll(ctx context.Context) error {
 	return probes.Wait()
 }
 
-// probe asks a room to save, and records whether it is stuck.
+// probe asks a room to save, and records whether it is stuck. The verdict lasts, because a typed room's calls time out, so that it looks
+// healthy for a moment before each hang.
 func (s *stuckRooms) probe(ctx context.Context, room admin.Room) error {
+	if s.has(room) {
+		s.epochs.Store(room.Room, room.Epoch)
+		return nil
+	}
+
 	// A backend would run a copy of a room that it has not loaded.
 	isLoaded := room.Status == "firm" && room.Crash == nil && room.Suspect == nil
-	if !isLoaded || !s.fleet.mayMove(room) || !s.fleet.abilities(room.Backend).Checks || s.has(room) {
+	if !isLoaded || !s.fleet.mayMove(room) || !s.fleet.abilities(room.Backend).Checks {
 		return nil
 	}
 
@@ -61,7 +68,7 @@ func (s *stuckRooms) probe(ctx context.Context, room admin.Room) error {
 	}
 
 	why, err := s.cluster.explain(ctx, room.Room)
-	if err == nil && why.Waiting == nil { // any other wait, such as for the store, is not the room's fault
+	if err == nil && (why.Waiting == nil || hasSlowHandler(why.Room)) { // any other wait, such as for the store, is not the room's fault
 		s.epochs.Store(room.Room, room.Epoch)
 	}
 	return err

@@ -98,6 +98,7 @@ func (t *trials) start(ctx context.Context, group *errgroup.Group, rooms []admin
 // that the room has passed. It calls freeSlot once the room is loaded, so that the next move can start.
 func (t *trials) try(ctx context.Context, room admin.Room, freeSlot func()) error {
 	defer freeSlot()
+	start := time.Now()
 	s, err := t.begin(ctx, room.Room)
 	if s == nil {
 		return err
@@ -114,8 +115,13 @@ func (t *trials) try(ctx context.Context, room admin.Room, freeSlot func()) erro
 	}
 	freeSlot()
 
+	watch := t.cfg.Watch
+	if t.stuck.has(room) { // its forced move counts, or replacing a hung release would take three watches
+		watch = max(watch-time.Since(start), min(watch, leastWatch))
+	}
+
 	// The monitor watches a room with an excused failure for other failures.
-	chans.Sleep(ctx, t.cfg.Watch)
+	chans.Sleep(ctx, watch)
 	if runs {
 		runs, err = t.inspect(ctx, s)
 	}
