@@ -4,14 +4,18 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cmd/trunkline/rollout"
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
@@ -261,4 +265,56 @@ func TestOperatorLiftsAllQuarantines(t *testing.T) {
 		}
 		g.visit("match", "new", match.count+1)
 	})
+}
+
+// Without a store, a room that is taken by force loses all that it has not saved.
+func TestARolloutNeverForcesASlowRoomWithoutAStore(t *testing.T) {
+	var saved atomic.Int64 // the game's own database
+	slowCall, finish := context.WithCancel(t.Context())
+	start := func(rel release, t *testing.T) {
+		backend, err := sdk.NewBackend(sdk.BackendConfig{
+			Addrs: []string{rel.Node}, Plain: true, Secret: sdk.Secret(rel.Secret), BackendName: rel.Name, NoStore: true,
+			Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		}, sdk.Handlers{
+			Load: func(r *sdk.Room) error {
+				r.Data = saved.Load()
+				return nil
+			},
+			Message: func(r *sdk.Room, s *sdk.Session, data []byte) {
+				if string(data) == "wait" {
+					if rel.Name == "old" {
+						<-slowCall.Done()
+					}
+					return
+				}
+				r.Data = r.Data.(int64) + 1
+				_ = s.Send(fmt.Append(nil, rel.Name, " ", r.Data))
+			},
+			Save: func(r *sdk.Room) ([]byte, error) {
+				saved.Store(r.Data.(int64))
+				return nil, nil
+			},
+		})
+		harness.Check(t, err)
+		harness.Go(t, func(ctx context.Context) { _ = backend.Run(ctx) })
+	}
+
+	g := &game{t: t, nodes: startRolloutCluster(t), app: harness.NewApp("game"), start: start}
+	g.attach(release{Name: "old"})
+	p := &counter{room: "story", Client: g.app.Connect(t, g.clientOf("story", ""))}
+	g.players = append(g.players, p)
+	g.expectBackend(p, "old")
+	g.attachPrepared(release{Name: "new"})
+	g.hang()
+
+	passes := 0
+	_, err := g.rollOut(t.Context(), onProgress("moving the remaining", func() {
+		if passes++; passes > 1 {
+			finish()
+		}
+	}))
+	finish()
+	harness.Check(t, err)
+	harness.WaitFor(t, "the room to be saved", func() bool { return saved.Load() == 1 })
+	g.expectBackend(p, "new")
 }

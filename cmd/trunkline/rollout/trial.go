@@ -158,9 +158,12 @@ func (t *trials) begin(ctx context.Context, id string) (*stay, error) {
 		return nil, err
 	}
 
+	// A stuck room may only be slow, and without a store it has no commit to continue from.
+	force := t.judge.isFailing(room) || isBroken && t.fleet.abilities(room.Backend).Store != ""
+
 	t.judge.baseline.noteMove(before)
 	t.noteVisitor(id)
-	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true, DiscardState: isBroken})
+	moveErr := t.cluster.move(ctx, room, admin.MoveRequest{To: fmt.Sprint(to.ID), Trial: true, DiscardState: force})
 	t.noteMove(room, moveErr)
 
 	// Look in the room's history for an assignment to the new backend, because only that shows whether the room has arrived. The move's
