@@ -11,6 +11,8 @@ type RoomFailure struct {
 	Time time.Time `json:"time"` // of the last failure
 	// Function is the function or handler that keeps throwing, such as "match.view", if the backend has named one.
 	Function string `json:"function,omitempty"`
+	// Unawaited means that Function returns, and only promises that it does not await are rejected.
+	Unawaited bool `json:"unawaited,omitempty"`
 }
 
 // These are the values of RoomFailure.Step for a failed load and for failed commits. The store may be at fault for both.

@@ -54,10 +54,16 @@ type Failing struct {
 	Epoch    wire.Epoch
 	Function string        // empty if the room has recovered
 	Age      time.Duration // of the last failure
+
+	IsUnawaited bool // the function returns, and only promises that it does not await are rejected
 }
 
 func (n Failing) asTrace() Trace {
-	return Trace{Kind: wire.TraceFailing, Room: n.Room, Epoch: n.Epoch, Index: uint64(n.Age.Milliseconds()), User: n.Function}
+	t := Trace{Kind: wire.TraceFailing, Room: n.Room, Epoch: n.Epoch, Index: uint64(n.Age.Milliseconds()), User: n.Function}
+	if n.IsUnawaited {
+		t.Code = 1
+	}
+	return t
 }
 
 // AskCheck is a notice that asks a backend to run one check of a rollout, which hands rooms to new backends. The answer is Checked.
@@ -210,7 +216,7 @@ func noticeIn(t Trace) Notice {
 	case wire.TraceActivity:
 		return Measured{Room: t.Room, Epoch: t.Epoch, Activity: decodeActivity([]byte(t.User))}
 	case wire.TraceFailing:
-		return Failing{Room: t.Room, Epoch: t.Epoch, Function: wire.CleanFunctionName(t.User), Age: decodeDuration(t.Index)}
+		return Failing{Room: t.Room, Epoch: t.Epoch, Function: wire.CleanFunctionName(t.User), Age: decodeDuration(t.Index), IsUnawaited: t.Code == 1}
 
 	case wire.TraceAskCheck:
 		return decodeAskCheck(t)

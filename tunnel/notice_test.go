@@ -44,6 +44,7 @@ func TestGoldenNotices(t *testing.T) {
 		{Started{Room: 5, Epoch: 9, Failed: wire.Backends{3}, Took: time.Second}, Trace{Kind: 19, Room: 5, Epoch: 9, Index: 1000, User: backend3}},
 		{StartedElsewhere{Room: 5, Took: time.Second}, Trace{Kind: 20, Room: 5, Index: 1000}},
 		{Failing{Room: 5, Epoch: 9, Function: "a.view", Age: time.Second}, Trace{Kind: 21, Room: 5, Epoch: 9, Index: 1000, User: "a.view"}},
+		{Failing{Room: 5, Epoch: 9, Function: "a.buy", IsUnawaited: true}, Trace{Kind: 21, Room: 5, Epoch: 9, Code: 1, User: "a.buy"}},
 		{AskCheck{Room: 5, Number: 7, Check: 3}, Trace{Kind: 32, Room: 5, Code: 3, Index: 7}},
 		{AskCheck{Number: 7, Check: 5, After: 3}, Trace{Kind: 32, Code: 5, Index: 7, User: "\x00\x00\x00\x00\x00\x00\x00\x03"}},
 		{Checked{Room: 5, Number: 7, Outcome: 2, Body: []byte("body")}, Trace{Kind: 33, Room: 5, Code: 2, Index: 7, User: "body"}},

@@ -329,7 +329,8 @@
 // application's own function.
 //
 // B sends TraceFailing while a room keeps running although one of its functions keeps failing. O only shows that to operators. The
-// report lasts until the next one, the end of the tunnel, the room's load on another backend, or ten minutes after the failure.
+// report lasts until the next one, the end of the tunnel, the room's load on another backend, or ten minutes after the failure. Its code
+// is 1 if the function returns, and only promises that it does not await are rejected.
 //
 // During a rollout, O sends TraceAskCheck, and B answers each one with TraceChecked. Check describes that exchange. A scan of the
 // store uses the same frames, with CheckStore and CheckScan.

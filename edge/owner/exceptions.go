@@ -17,6 +17,8 @@ type Exception struct {
 	Epoch    wire.Epoch
 	At       time.Time
 
+	IsUnawaited bool // as in tunnel.Failing
+
 	Backend wire.BackendID
 	gen     wire.Gen // of the tunnel that carried the report
 }

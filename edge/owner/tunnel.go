@@ -377,7 +377,8 @@ func (t *Tunnel) Noticed(n tunnel.Notice) {
 	case tunnel.Measured:
 		t.activity.answered(n)
 	case tunnel.Failing:
-		t.owner.exceptions.set(&t.backendConn, n.Room, Exception{Function: n.Function, Epoch: n.Epoch, At: time.Now().Add(-n.Age)})
+		exception := Exception{Function: n.Function, IsUnawaited: n.IsUnawaited, Epoch: n.Epoch, At: time.Now().Add(-n.Age)}
+		t.owner.exceptions.set(&t.backendConn, n.Room, exception)
 	case tunnel.Checked:
 		t.checks.answered(n)
 	case tunnel.StoreReport:

@@ -46,7 +46,7 @@ func (h *describer) describeFailure(app wire.AppID, id wire.RoomID) *admin.RoomF
 	case slices.ContainsFunc(h.history.Room(app, id).Assignments, isOnNextBackend):
 		return nil // that backend may run fixed code, and cannot clear this report
 	}
-	return &admin.RoomFailure{Step: exception.Function, Function: exception.Function, Time: exception.At.UTC()}
+	return &admin.RoomFailure{Step: exception.Function, Function: exception.Function, Time: exception.At.UTC(), Unawaited: exception.IsUnawaited}
 }
 
 // brokenRooms returns up to limit rooms of this node's backends that hang or have been failing within tunnel.FailingTTL, ordered by room

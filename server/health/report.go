@@ -75,6 +75,8 @@ type badRoom struct {
 	// IsProven means that the room cannot be a stranger's invention: its own code has crashed a backend, or it ran before the last deploy.
 	IsProven bool     `json:"isProven,omitzero"`
 	Networks []uint32 `json:"networks,omitzero"` // of up to minNetworks of its players, or of its last ones
+
+	isHarmless bool // the room's players do not notice the trouble
 }
 
 // kindUse describes the rooms of one kind that have players and work.
@@ -160,6 +162,7 @@ func (b *reportBuilder) addBrokenRooms() {
 		} else {
 			r.Trouble, r.Function, r.At = failing, cmp.Or(failure.Function, failure.Step), failure.Time
 			r.IsInOneCall = failure.Step == failure.Function && !isVital(failure.Function)
+			r.isHarmless = failure.Unawaited
 		}
 
 		r.Since, r.IsProven = readHistory(b.History.Room(app, id).Assignments, r.At, b.app(app).DeployedAt)
@@ -169,7 +172,8 @@ func (b *reportBuilder) addBrokenRooms() {
 			r.Networks = earlier.Networks
 		}
 		// A long job or a failing call is harmless in a room that has had no players.
-		r.IsUnusable = r.Trouble == failing && !r.IsInOneCall || len(r.Networks) > 0
+		affectsAnyone := r.Trouble == failing && !r.IsInOneCall || len(r.Networks) > 0
+		r.IsUnusable = affectsAnyone && !r.isHarmless
 		b.bad[key] = r
 	}
 }
@@ -233,7 +237,7 @@ func (b *reportBuilder) addPlayers() {
 	}
 
 	for key, players := range b.Router.Owner().OccupiedRooms() {
-		if r := b.bad[key]; r != nil && r.Trouble != crashed {
+		if r := b.bad[key]; r != nil && r.Trouble != crashed && !r.isHarmless {
 			r.IsUnusable, r.Networks = true, networksOf(players)
 			continue
 		}

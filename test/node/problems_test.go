@@ -525,26 +525,12 @@ func TestSeparateWaitsOfARoomAreNotOneHang(t *testing.T) {
 // Proves rule 38.19.
 func TestTypedCallsThatFailInEveryMatchStopPlay(t *testing.T) {
 	t.Parallel()
-	testenv.NeedTools(t, "node")
 	// The first call that hangs fails after functionTimeout, and its player gives up.
 	for bug, calls := range map[string]int{"throws": 3, "hangs": 1} {
 		t.Run(bug, func(t *testing.T) {
 			t.Parallel()
-			g := &polledGame{t: t, nodes: harness.NewCluster(t, 1, harness.NewServe).Start(), app: harness.NewApp(bug)}
-			n := g.nodes[0]
-			harness.Start(t, bug, exec.Command("node", "testdata/broken-move.mjs", n.Tunnel, g.app.Secret, t.TempDir(), bug), nil)
-			harness.WaitFor(t, "the backend", func() bool { return n.Backends(g.app)[bug].Connected })
-
-			var players []*harness.Client
-			for i := range 3 {
-				player := g.connectFrom(i, fmt.Sprint("match:", i))
-				player.SendText(t, `{"page":"aaaaaaaaaaaaaaaa","n":1,"settled":0}`)
-				for call := range calls {
-					player.SendText(t, fmt.Sprintf(`{"page":"aaaaaaaaaaaaaaaa","n":%d,"settled":0,"call":"move"}`, call+2))
-				}
-				players = append(players, player)
-			}
-			harness.WaitWithin(t, time.Minute, "the calls to stop play", func() bool { return codesOf(g.health(n)) == "rooms-failing!" })
+			g, players := playBrokenMove(t, bug, calls)
+			harness.WaitWithin(t, time.Minute, "the calls to stop play", func() bool { return codesOf(g.health(g.nodes[0])) == "rooms-failing!" })
 
 			for _, player := range players {
 				player.Stop()
@@ -552,6 +538,34 @@ func TestTypedCallsThatFailInEveryMatchStopPlay(t *testing.T) {
 			g.expectFor(3*time.Second, "after the players have left", 503)
 		})
 	}
+}
+
+// Proves rule 38.18.
+func TestUnawaitedPromisesDoNotStopPlay(t *testing.T) {
+	t.Parallel()
+	g, _ := playBrokenMove(t, "forgets", 5)
+	harness.WaitFor(t, "the rooms to be listed", func() bool { return codesOf(g.health(g.nodes[0])) == "rooms-failing" })
+	g.expectFor(20*time.Second, "while the calls succeed", 200)
+}
+
+// playBrokenMove starts three matches, in each of which a player makes some calls that have a bug.
+func playBrokenMove(t *testing.T, bug string, calls int) (g *polledGame, players []*harness.Client) {
+	testenv.NeedTools(t, "node")
+	g = &polledGame{t: t, nodes: harness.NewCluster(t, 1, harness.NewServe).Start(), app: harness.NewApp(bug)}
+	n := g.nodes[0]
+	harness.Start(t, bug, exec.Command("node", "testdata/broken-move.mjs", n.Tunnel, g.app.Secret, t.TempDir(), bug), nil)
+	harness.WaitFor(t, "the backend", func() bool { return n.Backends(g.app)[bug].Connected })
+
+	for i := range 3 {
+		player := g.connectFrom(i, fmt.Sprint("match:", i))
+		player.SendText(t, `{"page":"aaaaaaaaaaaaaaaa","n":1,"settled":0}`)
+		for call := range calls {
+			player.SendText(t, fmt.Sprintf(`{"page":"aaaaaaaaaaaaaaaa","n":%d,"settled":0,"call":"move"}`, call+2))
+			time.Sleep(100 * time.Millisecond) // a rejection counts only once the call has returned
+		}
+		players = append(players, player)
+	}
+	return g, players
 }
 
 // connectFrom joins a room on a real node, as the player with the given number, who has an address of their own.

@@ -1,4 +1,4 @@
-// A game of typed rooms whose call `move` either "throws" or "hangs".
+// A game of typed rooms whose call `move` either "throws", "hangs", or "forgets" a promise that is rejected.
 import { directoryBucket, serve } from "../../../sdk/js/backend/backend.js";
 import { Room, call, handlersOf } from "../../../sdk/js/rooms/server/rooms.js";
 
@@ -9,7 +9,8 @@ class Match extends Room {
 
   move = call(async () => {
     if (bug === "hangs") await new Promise(() => {});
-    throw new Error("a bug");
+    if (bug === "throws") throw new Error("a bug");
+    void Promise.reject(new Error("the analytics service is down"));
   });
 
   view() {

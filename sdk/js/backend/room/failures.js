@@ -112,11 +112,11 @@ export class Failures {
   }
 
   /** Counts an exception after which the room keeps running. @param {Failure["handler"]} handler @param {unknown} error */
-  countSurvived(handler, error) {
+  countSurvived(handler, error, isUnawaited = false) {
     const source = this.functions.sourceOf(error);
     this.survived.add(handler, source);
     this.#record(handler, error);
-    if (!source) this.streaks.failed(handler); // a tracked function has its own streak
+    if (!source) this.streaks.failed(handler, { isUnawaited }); // a tracked function has its own streak
   }
 
   /** Adds a failure to the list that a rollout reads. @param {Failure["handler"]} handler @param {unknown} error */
@@ -157,13 +157,13 @@ export class Failures {
     const room = this.#room, key = `${room.id} ${handler}`;
     if (this.#room.handlers.error) room.stored?.changed();
     const goesOn = await this.#ask(handler, error, session);
-    if (goesOn) return this.countSurvived(handler, error);
-    if (handler === "request" && !room.stored) return this.countSurvived(handler, error); // as after a thrown exception
+    if (goesOn) return this.countSurvived(handler, error, true);
+    if (handler === "request" && !room.stored) return this.countSurvived(handler, error, true); // as after a thrown exception
 
     const recent = recentRejections.get(this.#router) ?? new RecentKeys(REJECTION_PAUSE_MS), repeats = recent.has(key);
     recentRejections.set(this.#router, recent);
     recent.add(key);
-    if (repeats) return this.countSurvived(handler, error);
+    if (repeats) return this.countSurvived(handler, error, true);
 
     this.#router.log.warn(`trunkline: releasing room ${room.label} after that rejection; await or catch each promise in ${nameInLog(handler)}`);
     this.#release(handler, error);

@@ -14,14 +14,21 @@ const REFRESH_MS = 1000;
 const MAX_STREAKS = 100;
 
 /**
- * The streaks of a backend's unloaded rooms, by room ID.
- * @typedef {Map<bigint, { streaks: Map<string, { count: number, at: number }>, reported: { name: string, at: number } }>} UnloadedStreaks
+ * `isUnawaited` means that the function itself has returned each time, and only promises that it has not awaited were rejected.
+ * @typedef {{ count: number, at: number, isUnawaited: boolean }} Streak
  */
+
+/**
+ * The streaks of a backend's unloaded rooms, by room ID.
+ * @typedef {Map<bigint, { streaks: Map<string, Streak>, reported: { name: string, at: number } }>} UnloadedStreaks
+ */
+
+/** `earlier` is the number of failures known to precede this one. @typedef {{ earlier?: number, isUnawaited?: boolean }} Failed */
 
 /** Counts the consecutive failures of each function of a room, and tells the node which one keeps failing. */
 export class FailureStreaks {
   #room;
-  /** @type {Map<string, { count: number, at: number }>} */
+  /** @type {Map<string, Streak>} */
   #streaks = new Map();
   #reported = { name: "", at: 0 };
 
@@ -40,12 +47,13 @@ export class FailureStreaks {
     return streak && performance.now() - streak.at < EXPIRY_MS ? streak.count : 0;
   }
 
-  /** @param {string} name @param {number} [earlier] the failures known to precede this one */
-  failed(name, earlier = 0) {
+  /** @param {string} name @param {Failed} [details] */
+  failed(name, { earlier = 0, isUnawaited = false } = {}) {
     const now = performance.now();
     for (const [other, { at }] of this.#streaks) if (now - at >= EXPIRY_MS) this.#streaks.delete(other);
     const count = this.countOf(name);
-    if (count || this.#streaks.size < MAX_STREAKS) this.#streaks.set(name, { count: Math.max(count, earlier) + 1, at: now });
+    const hasThrown = !isUnawaited || this.#streaks.get(name)?.isUnawaited === false;
+    if (count || this.#streaks.size < MAX_STREAKS) this.#streaks.set(name, { count: Math.max(count, earlier) + 1, at: now, isUnawaited: !hasThrown });
     this.#report();
   }
 
@@ -80,15 +88,17 @@ export class FailureStreaks {
     this.#report();
   }
 
-  /** Reports the oldest streak, so that the name is stable while several functions fail. */
+  /** Reports the oldest streak, so that the name is stable while several functions fail. One of unawaited promises must not hide another. */
   #report() {
     const now = performance.now();
-    const [name, { at }] = [...this.#streaks].find(([, streak]) => streak.count >= MIN_FAILURES && now - streak.at < EXPIRY_MS) ?? ["", { at: 0 }];
+    const failing = [...this.#streaks].filter(([, streak]) => streak.count >= MIN_FAILURES && now - streak.at < EXPIRY_MS);
+    const [name, { at, isUnawaited }] = failing.find(([, streak]) => !streak.isUnawaited) ?? failing[0] ?? ["", { at: 0, isUnawaited: false }];
     if (name === this.#reported.name && at - this.#reported.at < REFRESH_MS) return;
     this.#reported = { name, at };
 
     const { id: room, epoch, uplink: { tunnel } } = this.#room;
     if (!(tunnel.features & FEATURE_TRACE)) return;
-    tunnel.send({ type: TRACE, size: FAILING, room, epoch, index: name ? Math.round(now - at) : 0, user: Buffer.from(name) });
+    const index = name ? Math.round(now - at) : 0;
+    tunnel.send({ type: TRACE, size: FAILING, room, epoch, code: Number(isUnawaited), index, user: Buffer.from(name) });
   }
 }

@@ -5,7 +5,7 @@ import { cleanName } from "./slow-calls.js";
 import { MIN_FAILURES } from "./streaks.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { PendingCall, SlowCalls } from "./slow-calls.js" */
-/** @import { FailureStreaks } from "./streaks.js" */
+/** @import { Failed, FailureStreaks } from "./streaks.js" */
 
 /** A function that fails after this long, as at a time limit, counts as failing at once. Its players would give up before a streak. */
 const HUNG_MS = 10_000;
@@ -45,7 +45,7 @@ export class TrackedFunctions {
     let result;
     this.depth++;
     try {
-      result = attributeRejections((error) => this.#failed(name, serial, error, earlier), action, name);
+      result = attributeRejections((error) => this.#failed(name, serial, error, { earlier, isUnawaited: true }), action, name);
     } catch (error) {
       this.#failed(name, serial, error);
       throw error;
@@ -85,7 +85,7 @@ export class TrackedFunctions {
     }, (error) => {
       this.#settled(call);
       const hasHung = performance.now() - call.since >= HUNG_MS;
-      this.#failed(name, serial, error, hasHung ? MIN_FAILURES : 0);
+      this.#failed(name, serial, error, { earlier: hasHung ? MIN_FAILURES : 0 });
       throw error;
     });
   }
@@ -101,8 +101,8 @@ export class TrackedFunctions {
     if (!this.#streaks.isEmpty && !isRefusal?.(result)) this.#streaks.succeeded(cleanName(name));
   }
 
-  /** @param {string} name @param {number} serial @param {unknown} error @param {number} [earlier] */
-  #failed(name, serial, error, earlier) {
+  /** @param {string} name @param {number} serial @param {unknown} error @param {Failed} [details] */
+  #failed(name, serial, error, details) {
     if (error instanceof CloseError) return; // an intended rejection
     if (this.#keyOf(error) !== this.#primitive && Object(error) !== error) this.#primitive = { value: error };
     const isFromNestedCall = (this.#sources.get(this.#keyOf(error))?.serial ?? 0) > serial;
@@ -110,6 +110,6 @@ export class TrackedFunctions {
 
     const source = { name: cleanName(name), serial };
     this.#sources.set(this.#keyOf(error), source);
-    this.#streaks.failed(source.name, earlier);
+    this.#streaks.failed(source.name, details);
   }
 }

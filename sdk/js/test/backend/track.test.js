@@ -33,6 +33,7 @@ async function start(handlers) {
       for (let i = 0; i < times; i++) await room.do(() => room.track(name, action));
     },
     traces: (kind) => frames.filter(({ type, size }) => type === TRACE && size === kind).map(({ user }) => user.toString("latin1")),
+    lastFailing: () => frames.findLast(({ type, size }) => type === TRACE && size === FAILING),
     stalls: () => frames.filter(({ type }) => type === STALL).map(({ size, payload }) => `${size} ${payload}`),
   };
 }
@@ -148,7 +149,7 @@ test("an unawaited rejection counts against the function that started it", async
     process.removeAllListeners(event);
     t.after(() => listeners.forEach((listener) => process.on(event, listener)));
   }
-  const names = [], { run, traces, lines } = await start({
+  const names = [], { run, traces, lastFailing, lines } = await start({
     error(_room, _error, failure) {
       names.push(failure.function);
       return "continue";
@@ -161,4 +162,8 @@ test("an unawaited rejection counts against the function that started it", async
   assert.deepEqual(names, ["match.go", "match.go", "match.go"]);
   assert.deepEqual(traces(FAILING), ["match.go"]);
   assert.match(lines[0], /unhandled rejection in match\.go/);
+  assert.equal(lastFailing().code, 1, "the function itself works");
+
+  await run(3, "match.move", bug);
+  assert.deepEqual([String(lastFailing().user), lastFailing().code], ["match.move", 0]);
 });

@@ -42,7 +42,7 @@ export declare class Failures {
      */
     call<T>(handler: Handler, call: () => T, session?: Session, input?: Call): T;
     /** Counts an exception after which the room keeps running. @param {Failure["handler"]} handler @param {unknown} error */
-    countSurvived(handler: Failure["handler"], error: unknown): void;
+    countSurvived(handler: Failure["handler"], error: unknown, isUnawaited?: boolean): void;
     /**
      * Sets `#interrupted` after a fetch of the running handler was interrupted, so that its exception does not count as a failure. Without a
      * store, a reload loses the state, so the flag stays unset if there is a handler `error` to decide.
