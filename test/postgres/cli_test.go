@@ -87,6 +87,7 @@ func TestStatusProbeCausesNoErrorInPostgres(t *testing.T) {
 		const script = `. ./backup.sh; . ./status.sh; ln -s "$0" "$1/trunkline"; PATH=$1:$PATH; query_store "$2"`
 		cmd := exec.CommandContext(t.Context(), "bash", "-c", script, harness.Binary(t), t.TempDir(), server.URL)
 		cmd.Dir = scripts
+		cmd.Env = append(cmd.Environ(), "TRUNKLINE_TYPO=1") // a warning is no failure
 		out, err := cmd.CombinedOutput()
 		harness.Check(t, err)
 		return string(out)

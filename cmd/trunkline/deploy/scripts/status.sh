@@ -30,7 +30,12 @@ is_locked() { grep -hs "^lock:.*:$(stat --format %i /run/game-deploy.lock) " /pr
 query_store() {
   [ -n "$1" ] || return 0
   use_database "$1"
-  PGCONNECT_TIMEOUT=4 timeout 12 trunkline store probe --store "$database" --prefix game-status 2>&1 && echo ok
+  local output
+  if output=$(PGCONNECT_TIMEOUT=4 timeout 12 trunkline store probe --store "$database" --prefix game-status 2>&1); then
+    echo ok
+  else
+    echo "$output"
+  fi
 }
 
 # describe_copy PORT prints the role of the host's PostgreSQL, and then the node of its synchronous standby.
