@@ -4,6 +4,7 @@ import { READ_ONLY_CODES } from "./postgres-calls.js";
 import { isTimeout } from "./postgres-cancel.js";
 import { rejectsTransport } from "./postgres-client.js";
 import { Host, HostSelector } from "./postgres-hosts.js";
+import { Spares } from "./postgres-spares.js";
 /** @import { ClientClass } from "./postgres-client.js" */
 /** @import { Choice, Session } from "./postgres-hosts.js" */
 /** @import { Server } from "./postgres-url.js" */
@@ -102,11 +103,19 @@ export function openFailoverPool(driver, { servers, target, timeoutMs }, config)
 
   class Client extends driver.Client {
     /** @type {Choice | undefined} */
-    choice = selector.choice;
+    choice;
+    /** @type {Promise<unknown> | undefined} */
+    #opened;
 
-    constructor() {
-      super(endpoints[selector.choice ? hosts.indexOf(selector.choice.host) : 0].options);
+    /** @param {Endpoint} endpoint */
+    constructor(endpoint) {
+      super(endpoint.options);
       this.on("error", () => selector.distrust(this.choice?.host));
+    }
+
+    /** @returns {Promise<unknown>} */
+    open() {
+      return this.#opened ??= super.connect();
     }
 
     /** @param {(error?: unknown) => void} done */
@@ -121,12 +130,24 @@ export function openFailoverPool(driver, { servers, target, timeoutMs }, config)
 
     async #connectAndCheck() {
       if (!this.choice) throw new Error("the database's host has just failed");
-      await super.connect();
+      await this.open();
       if (!this.choice.accepts(await sessionOf(this))) throw new Error(`${this.choice.host.name} no longer matches target_session_attrs=${target}`);
     }
   }
 
-  const pool = new driver.Pool({ ...config, Client }), connectOnce = pool.connect.bind(pool);
+  const spares = endpoints.map((endpoint) => new Spares(() => /** @type {any} */ (new Client(endpoint))));
+  let mostClients = 1;
+
+  /** The pool calls this with `new`. */
+  function ChosenClient() {
+    const { choice } = selector, index = choice ? hosts.indexOf(choice.host) : 0;
+    const client = choice && spares[index].take() || new Client(endpoints[index]);
+    client.choice = choice;
+    return client;
+  }
+
+  const pool = new driver.Pool({ ...config, Client: ChosenClient }), connectOnce = pool.connect.bind(pool);
+  pool.on("connect", () => mostClients = Math.max(mostClients, pool.totalCount));
   pool.on("release", (/** @type {any} */ error, /** @type {Client} */ client) => {
     if (isTimeout(error)) selector.noteTimeout(client.choice?.host);
     if (READ_ONLY_CODES.includes(error?.code)) selector.distrust(client.choice?.host);
@@ -142,9 +163,19 @@ export function openFailoverPool(driver, { servers, target, timeoutMs }, config)
         // The pool wraps the error of a connection that has timed out.
         if (searched || !connectErrors.has(Object(error)) && !connectErrors.has(Object(error).cause)) throw error;
         searched = true;
-        await selector.choose();
+        await choose();
       }
     }
   }
+
+  async function choose() {
+    try {
+      await selector.choose();
+    } catch (error) {
+      for (const [index, host] of hosts.entries()) if (host.result?.session?.standby) spares[index].fill(mostClients);
+      throw error;
+    }
+  }
+
   return { pool, connect };
 }

@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { openFailoverPool } from "../../backend/store/postgres-failover.js";
 import { until } from "../clock.js";
 
-/** Returns a pool for two standbys, and the connections that its probes have opened to the second. */
+/** Returns a pool for two standbys, and the connections that its probes and the pool itself have opened to the second. */
 function openOnStandbys() {
-  const standbys = new Set(["first", "second"]), probes = [];
+  const standbys = new Set(["first", "second"]), probes = [], pooled = [];
 
   class Client extends EventEmitter {
     isOpen = false;
@@ -16,7 +16,7 @@ function openOnStandbys() {
     constructor({ host, query_timeout: isProbe }) {
       super();
       this.host = host;
-      if (isProbe && host === "second") probes.push(this);
+      if (host === "second") (isProbe ? probes : pooled).push(this);
     }
 
     async connect() {
@@ -32,6 +32,8 @@ function openOnStandbys() {
     end() {
       this.isOpen = false;
     }
+
+    ref() {}
 
     unref() {}
   }
@@ -50,7 +52,7 @@ function openOnStandbys() {
 
   const servers = [...standbys].map((host) => ({ host, port: 5432, sslChoices: [false] }));
   const { connect } = openFailoverPool({ Pool, Client }, { servers, target: "read-write", timeoutMs: 5000 }, {});
-  return { connect, standbys, probes };
+  return { connect, standbys, probes, pooled };
 }
 
 test("probes await a promotion on one connection", async () => {
@@ -68,4 +70,22 @@ test("a probe's connection is replaced if it breaks, and closed once it is idle"
   await assert.rejects(connect(), /second:5432 is a standby/);
   assert.deepEqual(probes.map(({ isOpen }) => isOpen), [false, true]);
   await until(() => !probes[1].isOpen);
+});
+
+test("a statement gets a connection that was opened before the promotion", async () => {
+  const { connect, standbys, pooled } = openOnStandbys();
+  await assert.rejects(connect(), /is a standby/);
+  pooled[0].emit("error", new Error("Connection terminated unexpectedly"));
+  await assert.rejects(connect(), /is a standby/);
+  assert.deepEqual(pooled.map(({ isOpen }) => isOpen), [false, true]);
+
+  standbys.delete("second");
+  assert.equal(await connect(), pooled[1]);
+  assert.equal(await connect(), pooled[2]);
+});
+
+test("unused spare connections are closed", async () => {
+  const { connect, pooled } = openOnStandbys();
+  await assert.rejects(connect(), /is a standby/);
+  await until(() => !pooled[0].isOpen);
 });
