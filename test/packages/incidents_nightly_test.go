@@ -38,7 +38,7 @@ func deployShooter(t *testing.T) *liveShooter {
 		g.machines[region] = w.bootWithDisk(region)
 	}
 	g.addLedger()
-	g.replace("server/arena.ts", "shipOf(this.state, this.user)!.bot = true;", `console.log("a player has left"); shipOf(this.state, this.user)!.bot = true;`)
+	g.replace("server/arena.ts", "shipOf(this.state, this.user)!.bot = true;", `console.log("left:", this.user, "plays in", this.id); shipOf(this.state, this.user)!.bot = true;`)
 	g.write("deploy.env", "MATCH_SECONDS=30")
 	g.list(withCopies, regions...)
 	w.publishRecords(g.isRejected("deploy", "has no NS records yet"))
@@ -47,10 +47,14 @@ func deployShooter(t *testing.T) *liveShooter {
 	return g
 }
 
-// departures returns how often a player's session has ended during a match.
+// departures returns how often a player's session has ended during a match. A search may also leave a room before it finds its match.
 func (g *liveShooter) departures() (count int) {
 	for _, s := range g.world.servers {
-		count += strings.Count(s.run("journalctl --no-pager --output cat --unit 'game@*'"), "a player has left")
+		for line := range strings.Lines(s.run("journalctl --no-pager --output cat --unit 'game@*'")) {
+			if seat, ok := strings.CutPrefix(strings.TrimSpace(line), "left: "); ok && strings.Contains(g.ledger.bots.Log(), seat) {
+				count++
+			}
+		}
 	}
 	return count
 }
@@ -125,8 +129,8 @@ func (g *liveShooter) updateAllHosts() {
 	checkUnnoticed := func(what string) {
 		t.Helper()
 		g.ledger.awaitProgress()
-		pause := g.ledger.longestPause()
-		t.Logf("%s paused the game for %.1f s", what, pause.Seconds())
+		pause, join := g.ledger.longestWaits()
+		t.Logf("%s delayed calls by up to %.1f s, and joins by up to %.1f s", what, pause.Seconds(), join.Seconds())
 		if ended := g.departures() - departures; pause > maxPlannedPause || ended > 0 {
 			t.Errorf("that is longer than %v, or %d sessions have ended", maxPlannedPause, ended)
 		}

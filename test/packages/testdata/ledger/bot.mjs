@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-const RETRY_MS = 1000;
+const RETRY_MS = 1000, LOGGED_WAIT_MS = 5000;
 
 /** Runs its jobs one at a time, and records waits and problems. A subclass has `call`, which makes one call, and `leave`. */
 export class Bot {
@@ -8,8 +8,8 @@ export class Bot {
   reconnections = 0;
   problems = new Set();
   #queue = Promise.resolve();
-  #longestWait = 0;
-  #waitingSince;
+  #longestWaits = { call: 0, join: 0 };
+  #wait;
 
   constructor(name) { this.name = name; }
 
@@ -50,25 +50,31 @@ export class Bot {
     }
   }
 
-  /** Awaits a join or a call, and measures the wait. */
-  async timed(promise) {
-    this.#waitingSince = performance.now();
+  /** Awaits a "call" or a "join", and measures the wait. */
+  async timed(promise, type = "call") {
+    this.#wait = { type, since: performance.now() };
     try {
       return await promise;
     } finally {
-      this.#longestWait = Math.max(this.#longestWait, this.#currentWait());
-      this.#waitingSince = undefined;
+      const ms = this.#noteWait();
+      if (ms > LOGGED_WAIT_MS) console.error(new Date(), this.name, `waited ${Math.round(ms)} ms for a ${type}`);
+      this.#wait = undefined;
     }
   }
 
-  /** Returns the longest wait since the last call, including an unfinished one. */
-  takeLongestWait() {
-    const longest = Math.max(this.#longestWait, this.#currentWait());
-    this.#longestWait = 0;
+  /** Returns the longest wait of each type since the last time, including an unfinished one. */
+  takeLongestWaits() {
+    if (this.#wait) this.#noteWait();
+    const longest = this.#longestWaits;
+    this.#longestWaits = { call: 0, join: 0 };
     return longest;
   }
 
-  #currentWait() { return this.#waitingSince === undefined ? 0 : performance.now() - this.#waitingSince; }
+  #noteWait() {
+    const { type, since } = this.#wait, ms = performance.now() - since;
+    this.#longestWaits[type] = Math.max(this.#longestWaits[type], Math.round(ms));
+    return ms;
+  }
 
   /** Counts the room's reconnections, and reports it if anything but the bot closes it. */
   watch(kind, room, isExpected = () => false) {

@@ -24,7 +24,7 @@ const commands = {
     clearInterval(log);
     return {};
   },
-  pauses: () => ({ pausesMs: Object.fromEntries(bots.map((bot) => [bot.name, Math.round(bot.takeLongestWait())])) }),
+  pauses: () => ({ pausesMs: Object.fromEntries(bots.map((bot) => [bot.name, bot.takeLongestWaits()])) }),
   reconnections: () => ({ reconnections: Object.fromEntries(bots.map((bot) => [bot.name, bot.reconnections])) }),
   excuse: () => ({ problems: bots.flatMap((bot) => bot.excuseOutage()) }),
   async audit() {

@@ -51,12 +51,12 @@ class Pair extends Bot {
     this.#history = [newGame()];
     this.#committed = new Map();
     for (const game of this.#games) {
-      let room = await this.timed(this.#search(game));
+      let room = await this.timed(this.#search(game), "join");
       const [first = room] = this.#rooms;
       if (room.id !== first.id) { // one of them has failed over to another region, or the reservation has expired
         void room.close();
         room = game.match(first.id);
-        await this.timed(room.joined);
+        await this.timed(room.joined, "join");
       }
       this.#rooms.push(this.watch("match", room, () => this.#history.at(-1).result && room.error.code === "deleted"));
       await this.timed(room.rename(this.name)); // the seat is final only after a commit

@@ -22,7 +22,7 @@ export class Writer extends Bot {
     if (this.#records.at(-1)?.sent.size === CALLS_PER_ROOM) await this.leave();
     if (!this.#room) {
       this.#room = this.watch("ledger", this.#game.ledger(`${this.name}-${randomUUID().slice(0, 8)}`));
-      await this.timed(this.#room.joined);
+      await this.timed(this.#room.joined, "join");
       this.#records.push({ room: this.#room.id, sent: new Set(), indexes: new Map(), loads: new Set() });
     }
     const { sent, indexes, loads } = this.#records.at(-1), id = `call-${sent.size}`;
