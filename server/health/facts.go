@@ -99,7 +99,9 @@ func (f *facts) merge(reports []*appReport) {
 		}
 		for kind, use := range r.Kinds {
 			sum := f.kinds[kind]
-			f.kinds[kind] = kindUse{Working: sum.Working + use.Working, WorkedAt: latest(sum.WorkedAt, use.WorkedAt)}
+			f.kinds[kind] = kindUse{
+				Working: sum.Working + use.Working, WorkedAt: latest(sum.WorkedAt, use.WorkedAt), Unusable: sum.Unusable + use.Unusable,
+			}
 		}
 		for _, room := range r.Rooms {
 			rooms[room.ID] = mergeRoom(rooms[room.ID], room)

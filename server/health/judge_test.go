@@ -214,6 +214,26 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestRoomsBeyondAReportsLimitCount(t *testing.T) {
+	hang := unusable(hung, time.Minute, 1, 2, 3)
+	for name, c := range map[string]struct {
+		all  *facts
+		want string
+	}{
+		"most of a large game": {factsWith(bad("match", 1700, hang), working("match", 250)), "rooms-hung!"},
+		"a part of it":         {factsWith(bad("match", 1700, hang), working("match", 2000)), "rooms-hung"},
+		"brief waits":          {factsWith(bad("match", 200, hang), bad("match", 1500, unusable(hung, time.Second, 1)), working("match", 250)), "rooms-hung"},
+		"behind a stranger's":  {factsWith(bad("odd", 500, unusable(hung, time.Minute, 9)), bad("match", 30, hang), working("match", 20)), "rooms-hung!"},
+	} {
+		report := &appReport{Kinds: c.all.kinds}
+		report.addRooms(c.all.rooms, now)
+		got := judge(factsWith(func(f *facts) { f.merge([]*appReport{report}) }))
+		if summary(got) != c.want || len(report.Rooms) > maxRooms+roomsPerKind {
+			t.Errorf("%s: %d listed rooms give %q, want %q", name, len(report.Rooms), summary(got), c.want)
+		}
+	}
+}
+
 func TestOutageIsDescribedByTheRoomsThatCauseIt(t *testing.T) {
 	harmless := badRoom{Trouble: failing, Function: "profile.rename", Since: ago(time.Hour), At: now}
 	p := judge(factsWith(bad("profile", 9, harmless), bad("match", 2, unusable(failing, time.Minute, 1, 2, 3)))).Problems[0]
@@ -246,13 +266,13 @@ func TestMergeIgnoresTheOrderOfReports(t *testing.T) {
 	named, unnamed, failed := quarantine(time.Minute), quarantine(time.Minute), unusable(failing, time.Second)
 	named.Name = "match:1"
 	reports := []*appReport{
-		{Crashes: loop(5), Rooms: []badRoom{unnamed}, UnservedSince: ago(time.Hour), Kinds: map[string]kindUse{"match": {1, ago(time.Second)}}},
+		{Crashes: loop(5), Rooms: []badRoom{unnamed}, UnservedSince: ago(time.Hour), Kinds: map[string]kindUse{"match": {Working: 1, WorkedAt: ago(time.Second)}}},
 		{Crashes: loop(1), Rooms: []badRoom{failed}, UnservedSince: ago(time.Minute)}, // this node has restarted
-		{Crashes: loop(5), Rooms: []badRoom{named}, Kinds: map[string]kindUse{"match": {2, now}}},
+		{Crashes: loop(5), Rooms: []badRoom{named}, Kinds: map[string]kindUse{"match": {Working: 2, WorkedAt: now}}},
 	}
 
 	want := factsWith(unserved)
-	want.crashes, want.rooms, want.kinds = loop(5), []badRoom{named}, map[string]kindUse{"match": {3, now}}
+	want.crashes, want.rooms, want.kinds = loop(5), []badRoom{named}, map[string]kindUse{"match": {Working: 3, WorkedAt: now}}
 	for first := range reports {
 		got := factsWith()
 		got.merge(slices.Concat(reports[first:], reports[:first]))

@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// maxRooms and maxKinds limit a node's report of one app.
-	maxRooms = 200
-	maxKinds = 100
+	// maxRooms and maxKinds limit a node's report of one app. Each kind may list roomsPerKind regardless, so that none can hide another.
+	maxRooms     = 200
+	maxKinds     = 100
+	roomsPerKind = 10
 	// retryTime is how long a room still counts as quarantined after its refusal has expired. If it is still broken, it crashes again by then.
 	retryTime = 30 * time.Second
 )
@@ -79,10 +80,11 @@ type badRoom struct {
 	isHarmless bool // the room's players do not notice the trouble
 }
 
-// kindUse describes the rooms of one kind that have players and work.
+// kindUse counts the rooms of one kind that a report does not list.
 type kindUse struct {
-	Working  int       `json:"working,omitzero"`
-	WorkedAt time.Time `json:"workedAt"` // when there last was one
+	Working  int       `json:"working,omitzero"`  // with players
+	WorkedAt time.Time `json:"workedAt"`          // when there last was one
+	Unusable int       `json:"unusable,omitzero"` // beyond maxRooms
 }
 
 // kindOf returns the part of a room's name before a colon. All other rooms have the same kind.
@@ -280,9 +282,32 @@ func (b *reportBuilder) addBackends() {
 // finish adds each app's most recent bad rooms to its report.
 func (b *reportBuilder) finish() {
 	newestFirst := func(x, y room.Key) int { return cmp.Or(b.bad[y].At.Compare(b.bad[x].At), cmp.Compare(x.ID, y.ID)) }
+	rooms := map[wire.AppID][]badRoom{}
 	for _, key := range slices.SortedFunc(maps.Keys(b.bad), newestFirst) {
-		if r := b.app(key.App); len(r.Rooms) < maxRooms {
-			r.Rooms = append(r.Rooms, *b.bad[key])
+		rooms[key.App] = append(rooms[key.App], *b.bad[key])
+	}
+	for app, bad := range rooms {
+		b.app(app).addRooms(bad, b.now)
+	}
+}
+
+// addRooms lists the first rooms, and counts the unusable ones among the rest.
+func (r *appReport) addRooms(rooms []badRoom, now time.Time) {
+	if r.Kinds == nil {
+		r.Kinds = map[string]kindUse{}
+	}
+	local := facts{now: now, deployedAt: r.DeployedAt, kinds: r.Kinds}
+	listed := map[string]int{}
+	for _, bad := range rooms {
+		kind := kindOf(bad.Name)
+		switch {
+		case len(r.Rooms) < maxRooms, listed[kind] < roomsPerKind && len(r.Rooms) < maxRooms+maxKinds*roomsPerKind:
+			listed[kind]++
+			r.Rooms = append(r.Rooms, bad)
+		case listed[kind] > 0 && bad.Trouble != quarantined && local.isUnusable(bad): // every node would count the same quarantines
+			use := r.Kinds[kind]
+			use.Unusable++
+			r.Kinds[kind] = use
 		}
 	}
 }
