@@ -78,7 +78,7 @@ class Endpoint {
   #keep(client) {
     this.#kept = client;
     this.#closing = setTimeout(() => this.#close(client), KEEP_MS).unref();
-    client.unref();
+    client.unref?.();
   }
 
   /** @param {any} client */

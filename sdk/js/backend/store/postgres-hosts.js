@@ -44,7 +44,7 @@ export class Host {
   #timedOut = false;
   #inspect;
 
-  /** @param {string} name @param {() => Promise<Session>} inspect connects and disconnects, within a time limit */
+  /** @param {string} name @param {() => Promise<Session>} inspect queries the host, within a time limit */
   constructor(name, inspect) {
     this.name = name;
     this.#inspect = inspect;

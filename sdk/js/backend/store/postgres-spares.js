@@ -4,7 +4,7 @@
 /** How long spares outlast the last search that has failed. */
 const SPARE_MS = 5000;
 
-/** @typedef {{ open(): Promise<unknown>, end(): unknown, ref(): void, unref(): void, on(event: "error", listener: () => void): unknown }} Spare */
+/** @typedef {{ open(): Promise<unknown>, end(): unknown, ref?(): void, unref?(): void, on(event: "error", listener: () => void): unknown }} Spare */
 
 /** The spare connections to one host. @template {Spare} Client */
 export class Spares {
@@ -30,7 +30,7 @@ export class Spares {
   take() {
     const [client] = this.#clients;
     this.#clients.delete(client);
-    client?.ref();
+    client?.ref?.();
     return /** @type {Client | undefined} */ (client);
   }
 
@@ -38,7 +38,7 @@ export class Spares {
   #add(client) {
     this.#clients.add(client);
     client.on("error", () => this.#discard(client));
-    client.open().then(() => this.#clients.has(client) && client.unref(), () => this.#discard(client));
+    client.open().then(() => this.#clients.has(client) && client.unref?.(), () => this.#discard(client));
   }
 
   /** @param {Client} client */
