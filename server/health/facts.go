@@ -100,8 +100,14 @@ func (f *facts) merge(reports []*appReport) {
 		for kind, use := range r.Kinds {
 			sum := f.kinds[kind]
 			f.kinds[kind] = kindUse{
-				Working: sum.Working + use.Working, WorkedAt: latest(sum.WorkedAt, use.WorkedAt), Unusable: sum.Unusable + use.Unusable,
+				Working: sum.Working + use.Working, WorkedAt: latest(sum.WorkedAt, use.WorkedAt),
+				Unusable: sum.Unusable + use.Unusable, Quarantined: max(sum.Quarantined, use.Quarantined),
 			}
+		}
+		for kind, rooms := range r.MoreRejecting {
+			sum := f.kinds[kind]
+			sum.Unusable += rooms
+			f.kinds[kind] = sum
 		}
 		for _, room := range r.Rooms {
 			rooms[room.ID] = mergeRoom(rooms[room.ID], room)

@@ -193,7 +193,7 @@ func (j *judgment) checkRooms(code admin.ProblemCode, t trouble, predicate strin
 	}
 	p := admin.Problem{Code: code, StopsPlay: len(stopping) > 0, Rooms: examples(rooms)}
 	p.Message = subject(len(rooms), "room") + " " + fmt.Sprintf(predicate, commonest(rooms))
-	if slices.ContainsFunc(rooms, func(r badRoom) bool { return j.kinds[kindOf(r.Name)].Unusable > 0 }) {
+	if slices.ContainsFunc(rooms, func(r badRoom) bool { return j.kinds[kindOf(r.Name)].unlisted() > 0 }) {
 		p.Message = "At least " + p.Message
 	}
 	for _, r := range rooms {
@@ -294,7 +294,7 @@ func (f *facts) downKinds() map[string]bool {
 
 	down := map[string]bool{}
 	for kind, e := range against {
-		isMost := len(e.rooms)+f.kinds[kind].Unusable > f.kinds[kind].Working+f.kinds[anyKind].Working
+		isMost := len(e.rooms)+f.kinds[kind].unlisted() > f.kinds[kind].Working+f.kinds[anyKind].Working
 		isOneAmongHealthy := len(e.rooms) == 1 && allWorking > 0
 		isGenuine := e.proven > 1 || len(e.networks) >= minNetworks
 		down[kind] = isMost && !isOneAmongHealthy && isGenuine

@@ -222,6 +222,8 @@ func TestRoomsBeyondAReportsLimitCount(t *testing.T) {
 	}{
 		"most of a large game": {factsWith(bad("match", 1700, hang), working("match", 250)), "rooms-hung!"},
 		"a part of it":         {factsWith(bad("match", 1700, hang), working("match", 2000)), "rooms-hung"},
+		"behind long jobs":     {factsWith(bad("match", 200, badRoom{Trouble: hung, At: now}), bad("match", 1700, unusable(failing, time.Minute, 1, 2, 3))), "rooms-failing!"},
+		"quarantines":          {factsWith(bad("match", 1700, quarantine(time.Second)), working("match", 250)), "rooms-quarantined!"},
 		"brief waits":          {factsWith(bad("match", 200, hang), bad("match", 1500, unusable(hung, time.Second, 1)), working("match", 250)), "rooms-hung"},
 		"behind a stranger's":  {factsWith(bad("odd", 500, unusable(hung, time.Minute, 9)), bad("match", 30, hang), working("match", 20)), "rooms-hung!"},
 	} {
@@ -230,6 +232,19 @@ func TestRoomsBeyondAReportsLimitCount(t *testing.T) {
 		got := judge(factsWith(func(f *facts) { f.merge([]*appReport{report}) }))
 		if summary(got) != c.want || len(report.Rooms) > maxRooms+roomsPerKind {
 			t.Errorf("%s: %d listed rooms give %q, want %q", name, len(report.Rooms), summary(got), c.want)
+		}
+	}
+}
+
+func TestRejectionsBeyondAReportsLimitCount(t *testing.T) {
+	for rooms, want := range map[int]string{1000: "joins-rejected!", 200: "joins-rejected"} {
+		m := memory{apps: map[wire.AppID]*appMemory{}}
+		for _, r := range factsWith(rejecting(handlerError, 1000, rooms, 10)).rejections {
+			m.of(wire.AppID{}).addRejection(r)
+		}
+		merged := func(f *facts) { f.merge([]*appReport{m.reports()[wire.AppID{}]}) }
+		if got := summary(judge(factsWith(working("match", 250), merged))); got != want {
+			t.Errorf("with %d rooms, the problems are %q, want %q", rooms, got, want)
 		}
 	}
 }

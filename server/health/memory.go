@@ -27,6 +27,8 @@ const (
 	// rejectionMemory is how long a rejected join counts. SDK clients retry sooner.
 	rejectionMemory = time.Minute
 	maxRejections   = 50
+	// maxEvicted limits the rooms that are still counted after their rejections have been dropped.
+	maxEvicted = 5000
 	// joinTime is how soon after its start a session must be closed to count as a rejected join. A backend rejects a join by closing it.
 	joinTime = 10 * time.Second
 )
@@ -43,6 +45,7 @@ type appMemory struct {
 	hasCrashed bool      // the last backend to end did not shut down
 	startedAt  map[wire.BackendID]time.Time
 	rejections []rejection // oldest first
+	evicted    map[wire.RoomID]rejection
 
 	names      []uint32 // hashes of the names of the last backends
 	keepsNames bool     // a backend has restarted under its old name since the last deploy
@@ -54,7 +57,7 @@ type appMemory struct {
 // of returns an app's memory. The caller holds the lock.
 func (m *memory) of(app wire.AppID) *appMemory {
 	if m.apps[app] == nil {
-		m.apps[app] = &appMemory{startedAt: map[wire.BackendID]time.Time{}}
+		m.apps[app] = &appMemory{startedAt: map[wire.BackendID]time.Time{}, evicted: map[wire.RoomID]rejection{}}
 	}
 	return m.apps[app]
 }
@@ -101,6 +104,7 @@ func (a *appMemory) addDeploy(at time.Time) {
 	a.keepsNames = false
 	a.crashes = crashLoop{}
 	a.rejections = nil
+	clear(a.evicted)
 }
 
 func (a *appMemory) addEnd(e events.Event) {
@@ -223,11 +227,32 @@ func (a *appMemory) addRejection(r rejection) {
 		r.Since = a.rejections[i].Since
 	} else if len(a.rejections) == maxRejections {
 		i = max(0, slices.IndexFunc(a.rejections, func(old rejection) bool { return old.Network == r.Network }))
+		// A lack of backends is a problem of its own, and a game at its room limit works.
+		if old := a.rejections[i]; len(a.evicted) < maxEvicted && (old.Cause == handlerError || old.Cause == inQuarantine) {
+			a.evicted[old.Room] = old
+		}
 	}
 	if i >= 0 {
 		a.rejections = slices.Delete(a.rejections, i, i+1)
 	}
 	a.rejections = append(a.rejections, r)
+}
+
+// countEvicted returns the number of rooms that only evicted has, for each kind that also has a rejection in the list.
+func (a *appMemory) countEvicted() map[string]int {
+	if len(a.evicted) == 0 {
+		return nil
+	}
+	counts, listed := map[string]int{}, map[wire.RoomID]bool{}
+	for _, r := range a.rejections {
+		counts[kindOf(r.Name)], listed[r.Room] = 0, true
+	}
+	for _, r := range a.evicted {
+		if _, hasKind := counts[kindOf(r.Name)]; hasKind && !listed[r.Room] {
+			counts[kindOf(r.Name)]++
+		}
+	}
+	return counts
 }
 
 // update notes which of the table's apps have a backend, and drops what has expired. It returns the apps whose failed search must be
@@ -251,6 +276,7 @@ func (m *memory) update(hasBackend map[wire.AppID]bool) (failing []wire.AppID) {
 
 	maps.DeleteFunc(m.apps, func(app wire.AppID, a *appMemory) bool {
 		a.rejections = slices.DeleteFunc(a.rejections, func(r rejection) bool { return now.Sub(r.At) >= rejectionMemory })
+		maps.DeleteFunc(a.evicted, func(_ wire.RoomID, r rejection) bool { return now.Sub(r.At) >= rejectionMemory })
 		maps.DeleteFunc(a.startedAt, func(_ wire.BackendID, at time.Time) bool { return now.Sub(at) >= steadyAfter })
 		_, exists := hasBackend[app]
 		return !exists && len(a.rejections) == 0 && len(a.startedAt) == 0 && now.Sub(a.crashes.last()) >= crashes.TTL
@@ -298,7 +324,7 @@ func (m *memory) reports() map[wire.AppID]*appReport {
 	for app, a := range m.apps {
 		r := &appReport{
 			UnservedSince: a.unservedSince(), DeployedAt: a.deployedAt, HasCrashed: a.hasCrashed, Crashes: a.crashes,
-			Young: slices.Collect(maps.Keys(a.startedAt)), Rejections: slices.Clone(a.rejections),
+			Young: slices.Collect(maps.Keys(a.startedAt)), Rejections: slices.Clone(a.rejections), MoreRejecting: a.countEvicted(),
 		}
 		r.Crashes.Times = slices.Clone(r.Crashes.Times)
 		all[app] = r

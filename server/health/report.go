@@ -49,6 +49,8 @@ type appReport struct {
 	Rooms      []badRoom          `json:"rooms,omitzero"`
 	Kinds      map[string]kindUse `json:"kinds,omitzero"`
 	Rejections []rejection        `json:"rejections,omitzero"`
+	// MoreRejecting counts, by kind, the rooms whose rejections are beyond maxRejections.
+	MoreRejecting map[string]int `json:"moreRejecting,omitzero"`
 }
 
 // trouble is what is wrong with a room.
@@ -82,10 +84,15 @@ type badRoom struct {
 
 // kindUse counts the rooms of one kind that a report does not list.
 type kindUse struct {
-	Working  int       `json:"working,omitzero"`  // with players
-	WorkedAt time.Time `json:"workedAt"`          // when there last was one
-	Unusable int       `json:"unusable,omitzero"` // beyond maxRooms
+	Working  int       `json:"working,omitzero"` // with players
+	WorkedAt time.Time `json:"workedAt"`         // when there last was one
+
+	// These count the unusable rooms beyond a report's limits. Every node counts the same quarantines.
+	Unusable    int `json:"unusable,omitzero"`
+	Quarantined int `json:"quarantined,omitzero"`
 }
+
+func (u kindUse) unlisted() int { return u.Unusable + u.Quarantined }
 
 // kindOf returns the part of a room's name before a colon. All other rooms have the same kind.
 func kindOf(name string) string {
@@ -291,22 +298,27 @@ func (b *reportBuilder) finish() {
 	}
 }
 
-// addRooms lists the first rooms, and counts the unusable ones among the rest.
+// addRooms lists the first rooms, preferring unusable ones, and counts the unusable ones among the rest.
 func (r *appReport) addRooms(rooms []badRoom, now time.Time) {
 	if r.Kinds == nil {
 		r.Kinds = map[string]kindUse{}
 	}
 	local := facts{now: now, deployedAt: r.DeployedAt, kinds: r.Kinds}
 	listed := map[string]int{}
-	for _, bad := range rooms {
+	unusable, others := split(rooms, local.isUnusable)
+	for _, bad := range append(unusable, others...) {
 		kind := kindOf(bad.Name)
 		switch {
 		case len(r.Rooms) < maxRooms, listed[kind] < roomsPerKind && len(r.Rooms) < maxRooms+maxKinds*roomsPerKind:
 			listed[kind]++
 			r.Rooms = append(r.Rooms, bad)
-		case listed[kind] > 0 && bad.Trouble != quarantined && local.isUnusable(bad): // every node would count the same quarantines
+		case listed[kind] > 0 && local.isUnusable(bad):
 			use := r.Kinds[kind]
-			use.Unusable++
+			if bad.Trouble == quarantined {
+				use.Quarantined++
+			} else {
+				use.Unusable++
+			}
 			r.Kinds[kind] = use
 		}
 	}
