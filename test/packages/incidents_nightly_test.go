@@ -15,6 +15,9 @@ import (
 // maxPlannedPause is the longest that a call may wait during an update of three hosts with a standby.
 const maxPlannedPause = 10 * time.Second
 
+// roomStart is what a new room in Sydney adds to a join. A search has only its own deadline, after which its bot reports a failure.
+const roomStart = 5 * time.Second
+
 // liveShooter is the shooter with bots, on three machines that can reboot.
 type liveShooter struct {
 	*replicatedGame
@@ -129,10 +132,13 @@ func (g *liveShooter) updateAllHosts() {
 	checkUnnoticed := func(what string) {
 		t.Helper()
 		g.ledger.awaitProgress()
-		pause, join := g.ledger.longestWaits()
+		pause, join, _ := g.ledger.longestWaits()
 		t.Logf("%s delayed calls by up to %.1f s, and joins by up to %.1f s", what, pause.Seconds(), join.Seconds())
 		if ended := g.departures() - departures; pause > maxPlannedPause || ended > 0 {
 			t.Errorf("that is longer than %v, or %d sessions have ended", maxPlannedPause, ended)
+		}
+		if join > maxPlannedPause+roomStart {
+			t.Errorf("a join took longer than %v", maxPlannedPause+roomStart)
 		}
 		g.awaitProblems("")
 		if g.query(primary, "SELECT pg_is_in_recovery()") != "f" {

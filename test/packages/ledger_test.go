@@ -37,9 +37,9 @@ type botGroup struct {
 }
 
 type ledgerResponse struct {
-	PausesMS      map[string]struct{ Call, Join int } // by bot
-	Reconnections map[string]int                      // by bot
-	Calls, Moves  int                                 // that were acknowledged and checked
+	PausesMS      map[string]struct{ Call, Join, Search int } // by bot
+	Reconnections map[string]int                              // by bot
+	Calls, Moves  int                                         // that were acknowledged and checked
 	Problems      []string
 }
 
@@ -112,20 +112,21 @@ func (l *ledger) awaitProgress() {
 // longestPause returns the longest time that a bot has waited for a reply or a join since the last call, including unfinished waits.
 func (l *ledger) longestPause() time.Duration {
 	l.t.Helper()
-	call, join := l.longestWaits()
-	return max(call, join)
+	call, join, search := l.longestWaits()
+	return max(call, join, search)
 }
 
-// longestWaits is like longestPause, but tells a wait in a room from a join, which can include a search and the room's start.
-func (l *ledger) longestWaits() (call, join time.Duration) {
+// longestWaits is like longestPause, but by the type of wait. A join can include the room's start, and a search several joins.
+func (l *ledger) longestWaits() (call, join, search time.Duration) {
 	l.t.Helper()
 	pauses := l.send("pauses", harness.Timeout).PausesMS
 	for _, pause := range pauses {
 		call = max(call, time.Duration(pause.Call)*time.Millisecond)
 		join = max(join, time.Duration(pause.Join)*time.Millisecond)
+		search = max(search, time.Duration(pause.Search)*time.Millisecond)
 	}
-	l.t.Logf("longest calls and joins in ms: %v", pauses)
-	return call, join
+	l.t.Logf("longest calls, joins and searches in ms: %v", pauses)
+	return call, join, search
 }
 
 // reconnections returns how often the bots of a group have lost a connection.

@@ -8,7 +8,7 @@ export class Bot {
   reconnections = 0;
   problems = new Set();
   #queue = Promise.resolve();
-  #longestWaits = { call: 0, join: 0 };
+  #longestWaits = { call: 0, join: 0, search: 0 };
   #wait;
 
   constructor(name) { this.name = name; }
@@ -50,7 +50,7 @@ export class Bot {
     }
   }
 
-  /** Awaits a "call" or a "join", and measures the wait. */
+  /** Awaits a "call", a "join" or a "search", and measures the wait. */
   async timed(promise, type = "call") {
     this.#wait = { type, since: performance.now() };
     try {
@@ -66,7 +66,7 @@ export class Bot {
   takeLongestWaits() {
     if (this.#wait) this.#noteWait();
     const longest = this.#longestWaits;
-    this.#longestWaits = { call: 0, join: 0 };
+    this.#longestWaits = { call: 0, join: 0, search: 0 };
     return longest;
   }
 

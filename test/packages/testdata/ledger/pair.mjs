@@ -51,7 +51,7 @@ class Pair extends Bot {
     this.#history = [newGame()];
     this.#committed = new Map();
     for (const game of this.#games) {
-      let room = await this.timed(this.#search(game), "join");
+      let room = await this.timed(this.#search(game), "search");
       const [first = room] = this.#rooms;
       if (room.id !== first.id) { // one of them has failed over to another region, or the reservation has expired
         void room.close();

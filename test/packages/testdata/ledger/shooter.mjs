@@ -25,7 +25,7 @@ class Shooter extends Bot {
   /** Sends an input, and waits until the match has gone on. */
   async call() {
     if (!this.#arena) {
-      this.#arena = this.watch("arena", await this.timed(this.#game.arena.match(), "join"));
+      this.#arena = this.watch("arena", await this.timed(this.#game.arena.match(), "search"));
       console.error(`${this.#game.user} plays in ${this.#arena.id}`);
     }
     const arena = this.#arena, { tick } = arena.state;
