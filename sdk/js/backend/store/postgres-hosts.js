@@ -94,6 +94,8 @@ export class HostSelector {
   #target;
   /** @type {Promise<void> | undefined} */
   #searching;
+  /** Whether the last search has found no primary. The first one to appear is then the right one, however slow the earlier hosts are. */
+  #awaitsPrimary = false;
 
   /** @param {Host[]} hosts @param {string} target a key of TARGETS */
   constructor(hosts, target) {
@@ -135,6 +137,7 @@ export class HostSelector {
       clearTimeout(timer);
     }
     this.lastHost = this.choice.host;
+    this.#awaitsPrimary = false;
   }
 
   /** Returns undefined if it needs more results, and throws if no host is suitable. @returns {Choice | undefined} */
@@ -143,12 +146,13 @@ export class HostSelector {
     const hosts = last ? this.#hosts.slice(0, this.#hosts.indexOf(last) + 1) : this.#hosts;
     for (const accepts of TARGETS[this.#target].slice(0, last ? 1 : undefined)) {
       for (const host of this.#ranked.filter((ranked) => hosts.includes(ranked))) {
-        if (host.hasHeadStart) return undefined;
+        if (host.hasHeadStart && !this.#awaitsPrimary) return undefined;
         if (host.result?.session && accepts(host.result.session)) return { host, accepts };
       }
     }
     if (hosts.some((host) => !host.result)) return undefined;
 
+    this.#awaitsPrimary = !last && PRIMARY_TARGETS.includes(this.#target);
     if (!last) throw new Error(`no host matches target_session_attrs=${this.#target} (${hosts.join("; ")})`);
     const cause = last.result?.error;
     throw Object.assign(new Error(String(last), { cause }), { code: cause.code });

@@ -50,6 +50,15 @@ test("a search that waits for a dead host notices a promotion", async () => {
   assert.ok(found === "h2" && ms < 1500, `${found} after ${ms} ms`);
 });
 
+test("after a switchover, the former primary's restart does not delay the choice", async () => {
+  const servers = [failing("ECONNREFUSED"), { ms: 200, session: standby }], selector = selectorOf("read-write", servers);
+  assert.match((await search(selector))[0], /no host matches/);
+  Object.assign(servers[0], { ms: DISTANT_MS, session: standby });
+  servers[1].session = primary;
+  const [found, ms] = await search(selector);
+  assert.ok(found === "h2" && ms < DISTANT_MS / 2, `${found} after ${ms} ms`);
+});
+
 // If Patroni hangs, the former primary stays writable, but its commits wait forever for the standby that has been promoted.
 test("a host on which a statement has timed out is tried last", async () => {
   const servers = [{ ms: 1, session: primary }, { ms: 300, session: standby }], selector = selectorOf("read-write", servers);
