@@ -94,8 +94,8 @@ export class HostSelector {
   #target;
   /** @type {Promise<void> | undefined} */
   #searching;
-  /** Whether the last search has found no primary. The first one to appear is then the right one, however slow the earlier hosts are. */
-  #awaitsPrimary = false;
+  /** The standbys of the last search, if it found no primary. One that is promoted need not wait for earlier hosts. @type {Host[]} */
+  #promotable = [];
 
   /** @param {Host[]} hosts @param {string} target a key of TARGETS */
   constructor(hosts, target) {
@@ -137,7 +137,7 @@ export class HostSelector {
       clearTimeout(timer);
     }
     this.lastHost = this.choice.host;
-    this.#awaitsPrimary = false;
+    this.#promotable = [];
   }
 
   /** Returns undefined if it needs more results, and throws if no host is suitable. @returns {Choice | undefined} */
@@ -145,14 +145,17 @@ export class HostSelector {
     const last = this.#hosts.find((host) => host.endsSearch);
     const hosts = last ? this.#hosts.slice(0, this.#hosts.indexOf(last) + 1) : this.#hosts;
     for (const accepts of TARGETS[this.#target].slice(0, last ? 1 : undefined)) {
+      const promoted = this.#promotable.find((host) => hosts.includes(host) && host.result?.session && accepts(host.result.session));
+      if (promoted) return { host: promoted, accepts };
+
       for (const host of this.#ranked.filter((ranked) => hosts.includes(ranked))) {
-        if (host.hasHeadStart && !this.#awaitsPrimary) return undefined;
+        if (host.hasHeadStart) return undefined;
         if (host.result?.session && accepts(host.result.session)) return { host, accepts };
       }
     }
     if (hosts.some((host) => !host.result)) return undefined;
 
-    this.#awaitsPrimary = !last && PRIMARY_TARGETS.includes(this.#target);
+    this.#promotable = hosts.filter((host) => host.result?.session?.standby);
     if (!last) throw new Error(`no host matches target_session_attrs=${this.#target} (${hosts.join("; ")})`);
     const cause = last.result?.error;
     throw Object.assign(new Error(String(last), { cause }), { code: cause.code });

@@ -59,6 +59,13 @@ test("after a switchover, the former primary's restart does not delay the choice
   assert.ok(found === "h2" && ms < DISTANT_MS / 2, `${found} after ${ms} ms`);
 });
 
+test("a former primary that returns does not overtake a slower host", async () => {
+  const servers = [{ ms: DISTANT_MS, session: standby }, failing("ECONNREFUSED")], selector = selectorOf("read-write", servers);
+  assert.match((await search(selector))[0], /no host matches/);
+  for (const server of servers) server.session = primary;
+  assert.equal((await search(selector))[0], "h1");
+});
+
 // If Patroni hangs, the former primary stays writable, but its commits wait forever for the standby that has been promoted.
 test("a host on which a statement has timed out is tried last", async () => {
   const servers = [{ ms: 1, session: primary }, { ms: 300, session: standby }], selector = selectorOf("read-write", servers);
