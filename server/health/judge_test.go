@@ -237,14 +237,17 @@ func TestRoomsBeyondAReportsLimitCount(t *testing.T) {
 }
 
 func TestRejectionsBeyondAReportsLimitCount(t *testing.T) {
-	for rooms, want := range map[int]string{1000: "joins-rejected!", 200: "joins-rejected"} {
+	for _, c := range []struct {
+		rooms, networks int
+		want            string
+	}{{1000, 1000, "joins-rejected!"}, {200, 1000, "joins-rejected"}, {1000, 3, "joins-rejected"}} {
 		m := memory{apps: map[wire.AppID]*appMemory{}}
-		for _, r := range factsWith(rejecting(handlerError, 1000, rooms, 10)).rejections {
+		for _, r := range factsWith(rejecting(handlerError, 1000, c.rooms, c.networks)).rejections {
 			m.of(wire.AppID{}).addRejection(r)
 		}
 		merged := func(f *facts) { f.merge([]*appReport{m.reports()[wire.AppID{}]}) }
-		if got := summary(judge(factsWith(working("match", 250), merged))); got != want {
-			t.Errorf("with %d rooms, the problems are %q, want %q", rooms, got, want)
+		if got := summary(judge(factsWith(working("match", 250), merged))); got != c.want {
+			t.Errorf("for %+v, the problems are %q", c, got)
 		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 	// rejectionMemory is how long a rejected join counts. SDK clients retry sooner.
 	rejectionMemory = time.Minute
 	maxRejections   = 50
-	// maxEvicted limits the rooms that are still counted after their rejections have been dropped.
+	// maxEvicted limits the networks whose rooms are still counted after their rejections have been dropped.
 	maxEvicted = 5000
 	// joinTime is how soon after its start a session must be closed to count as a rejected join. A backend rejects a join by closing it.
 	joinTime = 10 * time.Second
@@ -44,8 +44,8 @@ type appMemory struct {
 	crashes    crashLoop // since then
 	hasCrashed bool      // the last backend to end did not shut down
 	startedAt  map[wire.BackendID]time.Time
-	rejections []rejection // oldest first
-	evicted    map[wire.RoomID]rejection
+	rejections []rejection          // oldest first
+	evicted    map[uint32]rejection // one for each network, so that a flood counts as one room
 
 	names      []uint32 // hashes of the names of the last backends
 	keepsNames bool     // a backend has restarted under its old name since the last deploy
@@ -57,7 +57,7 @@ type appMemory struct {
 // of returns an app's memory. The caller holds the lock.
 func (m *memory) of(app wire.AppID) *appMemory {
 	if m.apps[app] == nil {
-		m.apps[app] = &appMemory{startedAt: map[wire.BackendID]time.Time{}, evicted: map[wire.RoomID]rejection{}}
+		m.apps[app] = &appMemory{startedAt: map[wire.BackendID]time.Time{}, evicted: map[uint32]rejection{}}
 	}
 	return m.apps[app]
 }
@@ -227,9 +227,9 @@ func (a *appMemory) addRejection(r rejection) {
 		r.Since = a.rejections[i].Since
 	} else if len(a.rejections) == maxRejections {
 		i = max(0, slices.IndexFunc(a.rejections, func(old rejection) bool { return old.Network == r.Network }))
-		// A lack of backends is a problem of its own, and a game at its room limit works.
-		if old := a.rejections[i]; len(a.evicted) < maxEvicted && (old.Cause == handlerError || old.Cause == inQuarantine) {
-			a.evicted[old.Room] = old
+		// Quarantines and a lack of backends are counted elsewhere, and a game at its room limit works.
+		if old := a.rejections[i]; len(a.evicted) < maxEvicted && old.Cause == handlerError {
+			a.evicted[old.Network] = old
 		}
 	}
 	if i >= 0 {
@@ -243,13 +243,14 @@ func (a *appMemory) countEvicted() map[string]int {
 	if len(a.evicted) == 0 {
 		return nil
 	}
-	counts, listed := map[string]int{}, map[wire.RoomID]bool{}
+	counts, counted := map[string]int{}, map[wire.RoomID]bool{}
 	for _, r := range a.rejections {
-		counts[kindOf(r.Name)], listed[r.Room] = 0, true
+		counts[kindOf(r.Name)], counted[r.Room] = 0, true
 	}
 	for _, r := range a.evicted {
-		if _, hasKind := counts[kindOf(r.Name)]; hasKind && !listed[r.Room] {
+		if _, hasKind := counts[kindOf(r.Name)]; hasKind && !counted[r.Room] {
 			counts[kindOf(r.Name)]++
+			counted[r.Room] = true
 		}
 	}
 	return counts
@@ -276,7 +277,7 @@ func (m *memory) update(hasBackend map[wire.AppID]bool) (failing []wire.AppID) {
 
 	maps.DeleteFunc(m.apps, func(app wire.AppID, a *appMemory) bool {
 		a.rejections = slices.DeleteFunc(a.rejections, func(r rejection) bool { return now.Sub(r.At) >= rejectionMemory })
-		maps.DeleteFunc(a.evicted, func(_ wire.RoomID, r rejection) bool { return now.Sub(r.At) >= rejectionMemory })
+		maps.DeleteFunc(a.evicted, func(_ uint32, r rejection) bool { return now.Sub(r.At) >= rejectionMemory })
 		maps.DeleteFunc(a.startedAt, func(_ wire.BackendID, at time.Time) bool { return now.Sub(at) >= steadyAfter })
 		_, exists := hasBackend[app]
 		return !exists && len(a.rejections) == 0 && len(a.startedAt) == 0 && now.Sub(a.crashes.last()) >= crashes.TTL
