@@ -55,7 +55,7 @@ func (g *buggyGame) RunOn(sys harness.System) error {
 			case has(r, "load crashes"):
 				sys.Exit(1)
 			case has(r, "job is slow"):
-				time.AfterFunc(10*time.Second, func() { _ = r.Do(func() { chans.Sleep(ctx, time.Minute) }) })
+				time.AfterFunc(10*time.Second, func() { _ = r.Do(func() { chans.Sleep(ctx, time.Minute) }) }) // the players leave meanwhile
 			case has(r, "load hangs"):
 				hang()
 			case has(r, "tick hangs"):
