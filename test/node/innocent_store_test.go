@@ -266,6 +266,7 @@ func TestSpareWithoutRoomsLearnsThatTheStoreFailsForAll(t *testing.T) {
 		a.start("busy", bucket)
 		a.expectPost("lobby", "200 1")
 		a.start("spare", bucket)
+		time.Sleep(time.Second) // fake time, in which the spare finds out whose store it is; until then it makes no other call
 		isDown.Store(true)
 		harness.WaitFor(t, "both backends to fail", func() bool {
 			backends := a.node.Backends(a.app)
