@@ -15,9 +15,6 @@ import (
 // maxPlannedPause is the longest that a call may wait during an update of three hosts with a standby.
 const maxPlannedPause = 10 * time.Second
 
-// roomStart is what a new room in Sydney adds to a join. A search has only its own deadline, after which its bot reports a failure.
-const roomStart = 5 * time.Second
-
 // liveShooter is the shooter with bots, on three machines that can reboot.
 type liveShooter struct {
 	*replicatedGame
@@ -41,7 +38,7 @@ func deployShooter(t *testing.T) *liveShooter {
 		g.machines[region] = w.bootWithDisk(region)
 	}
 	g.addLedger()
-	g.replace("server/arena.ts", "shipOf(this.state, this.user)!.bot = true;", `console.log("left:", this.user, "plays in", this.id); shipOf(this.state, this.user)!.bot = true;`)
+	g.replace("server/arena.ts", "shipOf(this.state, this.user)!.bot = true;", `console.log("a player has left"); shipOf(this.state, this.user)!.bot = true;`)
 	g.write("deploy.env", "MATCH_SECONDS=30")
 	g.list(withCopies, regions...)
 	w.publishRecords(g.isRejected("deploy", "has no NS records yet"))
@@ -50,14 +47,10 @@ func deployShooter(t *testing.T) *liveShooter {
 	return g
 }
 
-// departures returns how often a player's session has ended during a match. A search may also leave a room before it finds its match.
+// departures returns how often a player's session has ended during a match.
 func (g *liveShooter) departures() (count int) {
 	for _, s := range g.world.servers {
-		for line := range strings.Lines(s.run("journalctl --no-pager --output cat --unit 'game@*'")) {
-			if seat, ok := strings.CutPrefix(strings.TrimSpace(line), "left: "); ok && strings.Contains(g.ledger.bots.Log(), seat) {
-				count++
-			}
-		}
+		count += strings.Count(s.run("journalctl --no-pager --output cat --unit 'game@*'"), "a player has left")
 	}
 	return count
 }
@@ -132,13 +125,10 @@ func (g *liveShooter) updateAllHosts() {
 	checkUnnoticed := func(what string) {
 		t.Helper()
 		g.ledger.awaitProgress()
-		pause, join, _ := g.ledger.longestWaits()
-		t.Logf("%s delayed calls by up to %.1f s, and joins by up to %.1f s", what, pause.Seconds(), join.Seconds())
+		pause := g.ledger.longestPause()
+		t.Logf("%s paused the game for %.1f s", what, pause.Seconds())
 		if ended := g.departures() - departures; pause > maxPlannedPause || ended > 0 {
 			t.Errorf("that is longer than %v, or %d sessions have ended", maxPlannedPause, ended)
-		}
-		if join > maxPlannedPause+roomStart {
-			t.Errorf("a join took longer than %v", maxPlannedPause+roomStart)
 		}
 		g.awaitProblems("")
 		if g.query(primary, "SELECT pg_is_in_recovery()") != "f" {

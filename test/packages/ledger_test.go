@@ -112,21 +112,12 @@ func (l *ledger) awaitProgress() {
 // longestPause returns the longest time that a bot has waited for a reply or a join since the last call, including unfinished waits.
 func (l *ledger) longestPause() time.Duration {
 	l.t.Helper()
-	call, join, search := l.longestWaits()
-	return max(call, join, search)
-}
-
-// longestWaits is like longestPause, but by the type of wait. A join can include the room's start, and a search several joins.
-func (l *ledger) longestWaits() (call, join, search time.Duration) {
-	l.t.Helper()
-	pauses := l.send("pauses", harness.Timeout).PausesMS
+	pauses, longest := l.send("pauses", harness.Timeout).PausesMS, 0
 	for _, pause := range pauses {
-		call = max(call, time.Duration(pause.Call)*time.Millisecond)
-		join = max(join, time.Duration(pause.Join)*time.Millisecond)
-		search = max(search, time.Duration(pause.Search)*time.Millisecond)
+		longest = max(longest, pause.Call, pause.Join, pause.Search)
 	}
 	l.t.Logf("longest calls, joins and searches in ms: %v", pauses)
-	return call, join, search
+	return time.Duration(longest) * time.Millisecond
 }
 
 // reconnections returns how often the bots of a group have lost a connection.

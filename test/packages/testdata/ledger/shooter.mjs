@@ -24,10 +24,7 @@ class Shooter extends Bot {
 
   /** Sends an input, and waits until the match has gone on. */
   async call() {
-    if (!this.#arena) {
-      this.#arena = this.watch("arena", await this.timed(this.#game.arena.match(), "search"));
-      console.error(`${this.#game.user} plays in ${this.#arena.id}`);
-    }
+    this.#arena ??= this.watch("arena", await this.timed(this.#game.arena.match(), "search"));
     const arena = this.#arena, { tick } = arena.state;
     if (!isTimeUp(arena.state)) arena.steer({ x: Math.cos(tick / 40), y: Math.sin(tick / 40), aim: Math.sin(tick / 9) * 3, fire: true });
     await this.timed(until(arena, (state) => state.over || state.tick !== tick));
