@@ -1,12 +1,13 @@
 // Package health decides what is wrong with an app, and whether its players can play. The health URL, the admin API, the console and the
 // metrics all show this one judgment. docs/internals/design/health.md has the reasons for its rules.
 //
-//	monitor.go   the entry points
-//	probes.go    whether a backend can write to the store
-//	memory.go    what this node remembers of crashes, deploys and rejected joins
-//	report.go    what this node tells the others
-//	facts.go     the routing table and all nodes' reports, merged
-//	judge.go     the rules, as a pure function of the facts
+//	monitor.go     the entry points
+//	probes.go      whether a backend can write to the store
+//	memory.go      what this node remembers of crashes and deploys
+//	rejections.go  which failed joins count, and how many are kept
+//	report.go      what this node tells the others
+//	facts.go       the routing table and all nodes' reports, merged
+//	judge.go       the rules, as a pure function of the facts
 //
 // Only a request causes a probe, so a database can sleep while nobody asks. Probes and reports are cached, so the work is bounded at any
 // rate of requests. [Monitor.Run] owns the goroutines that outlive a call.
