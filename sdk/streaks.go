@@ -17,7 +17,7 @@ const (
 )
 
 // failureStreaks counts the consecutive failures that a room survives in each handler, and tells the node which handler keeps failing.
-// The room's worker owns it. sdk/js/backend/room/streaks.js applies the same rule.
+// The room's worker owns it. sdk/js/backend/room/streaks.js counts failures in the same way.
 type failureStreaks struct {
 	streaks  []failureStreak // oldest first
 	reported failureStreak   // zero unless the room is reported as failing

@@ -1,4 +1,4 @@
-// sdk/streaks.go applies the same rule in Go.
+// sdk/streaks.go counts failures in the same way, but has no unawaited promises or tracked functions.
 
 import { FEATURE_TRACE, TRACE } from "../tunnel/bodies.js";
 /** @import { RoomState } from "./room.js" */
