@@ -252,6 +252,16 @@ func TestRejectionsBeyondAReportsLimitCount(t *testing.T) {
 	}
 }
 
+func TestOnlyHarmfulTroubleMakesAWaitLasting(t *testing.T) {
+	wait := badRoom{Trouble: hung, At: now}
+	if !wait.continues(&badRoom{Trouble: failing, At: ago(time.Second)}) {
+		t.Error("a wait after a failed call starts anew")
+	}
+	if wait.continues(&badRoom{Trouble: failing, At: ago(time.Second), isHarmless: true}) {
+		t.Error("a wait inherits the age of unawaited rejections")
+	}
+}
+
 func TestOutageIsDescribedByTheRoomsThatCauseIt(t *testing.T) {
 	harmless := badRoom{Trouble: failing, Function: "profile.rename", Since: ago(time.Hour), At: now}
 	p := judge(factsWith(bad("profile", 9, harmless), bad("match", 2, unusable(failing, time.Minute, 1, 2, 3)))).Problems[0]

@@ -82,6 +82,11 @@ type badRoom struct {
 	isHarmless bool // the room's players do not notice the trouble
 }
 
+// continues reports whether a room's trouble has lasted since an earlier sighting. Harmless failures must not make a brief wait lasting.
+func (r *badRoom) continues(earlier *badRoom) bool {
+	return r.At.Sub(earlier.At) < disprovedAfter && r.isHarmless == earlier.isHarmless
+}
+
 // kindUse counts the rooms of one kind that a report does not list.
 type kindUse struct {
 	Working  int       `json:"working,omitzero"` // with players
@@ -175,7 +180,7 @@ func (b *reportBuilder) addBrokenRooms() {
 		}
 
 		r.Since, r.IsProven = readHistory(b.History.Room(app, id).Assignments, r.At, b.app(app).DeployedAt)
-		if earlier := b.previous.bad[key]; earlier != nil && r.At.Sub(earlier.At) < disprovedAfter {
+		if earlier := b.previous.bad[key]; earlier != nil && r.continues(earlier) {
 			r.Since = earliest(r.Since, earlier.Since)
 			r.IsProven = r.IsProven || earlier.IsProven && earlier.Trouble == r.Trouble // the history keeps few assignments
 			r.Networks = earlier.Networks
