@@ -8,7 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/protocol/inspector"
+	"github.com/trunkline-edge/trunkline/internal/tools/inspector"
 	"github.com/trunkline-edge/trunkline/server/internal/adminport"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -40,9 +40,6 @@ func (h *roomHandler) inspect(r *http.Request) (any, error) {
 		}
 	}
 	body, err := inspector.Exchange(r.Context(), h.inspectorOf(f), operation)
-	if failure, ok := errors.AsType[*inspector.Failure](err); ok {
-		return nil, (*admin.Failure)(failure)
-	}
 	if errors.Is(err, context.Canceled) {
 		err = apiError(err)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/internal/protocol/inspector"
+	"github.com/trunkline-edge/trunkline/internal/tools/inspector"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -68,11 +68,7 @@ func (r clientRoom) Operate(ctx context.Context, op admin.RoomOperation) (o admi
 
 func (r clientRoom) exchange(ctx context.Context, operation []byte, result any) error {
 	body, err := inspector.Exchange(ctx, r.send, operation)
-	isPlain := errors.Is(err, inspector.ErrPlainHandlers)
-	if failure, ok := errors.AsType[*inspector.Failure](err); ok {
-		err = (*admin.Failure)(failure)
-	}
-	if isPlain { // any other web server looks the same
+	if errors.Is(err, inspector.ErrPlainHandlers) { // any other web server looks the same
 		return fmt.Errorf("%w; also check that --url is a node's client port", err)
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ var identified = Response{http.StatusOK, []byte(`{"inspector":1}`)}
 
 func expectFailure(t *testing.T, err error, code admin.Code, advice string) {
 	t.Helper()
-	if f, ok := errors.AsType[*Failure](err); !ok || f.Code != code.Name || f.Status != code.Status || !strings.Contains(f.Message, advice) {
+	if f, ok := errors.AsType[*admin.Failure](err); !ok || f.Code != code.Name || f.Status != code.Status || !strings.Contains(f.Message, advice) {
 		t.Errorf("got %#v, want %s with %q", err, code.Name, advice)
 	}
 }
@@ -111,11 +111,5 @@ func TestOnlyACallNamesItsMethodAndArgumentsInTheTarget(t *testing.T) {
 	}
 	if got := target(`{"op":"edit","state":{}}`); got != Path {
 		t.Errorf("an edit has the target %q", got)
-	}
-}
-
-func TestLimitIsThatOfTheAdminAPI(t *testing.T) {
-	if MaxBytes != admin.MaxInspectBytes {
-		t.Errorf("MaxBytes is %d, want %d", MaxBytes, admin.MaxInspectBytes)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -21,14 +22,11 @@ const Path = "/inspect"
 // Timeout limits an Exchange. It exceeds a node's default wait for a backend, so that a missing backend is not reported as a hung room.
 const Timeout = 20 * time.Second
 
-// MaxBytes limits a request's body, and that of its response.
-const MaxBytes = 8 << 20
-
-// ErrTooBig is a Sender's error for a response above MaxBytes.
+// ErrTooBig is a Sender's error for a response above admin.MaxInspectBytes.
 var ErrTooBig = errors.New("the response is too large")
 
 // ErrPlainHandlers is the failure for a response that comes neither from a node nor from a typed room.
-var ErrPlainHandlers = noInspector.errorf("the room has no inspector, which only typed rooms have; for plain handlers, use 'trunkline store show'")
+var ErrPlainHandlers = admin.NoInspector.Errorf("the room has no inspector, which only typed rooms have; for plain handlers, use 'trunkline store show'")
 
 // Response comes from the room, or from a node that could not reach it.
 type Response struct {
@@ -40,7 +38,7 @@ type Response struct {
 type Sender func(ctx context.Context, method, target string, body []byte) (Response, error)
 
 // Exchange returns the JSON with which a room describes itself or, unless operation is nil, responds to that operation. Its errors are
-// of type *Failure, except for those of send that it cannot explain.
+// of type *admin.Failure, except for those of send that it cannot explain.
 func Exchange(ctx context.Context, send Sender, operation []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -55,8 +53,8 @@ func Exchange(ctx context.Context, send Sender, operation []byte) ([]byte, error
 
 	switch {
 	case errors.Is(err, ErrTooBig):
-		return nil, tooBig.errorf("the room's response exceeds the limit of %d MiB; read its state with 'trunkline store show'",
-			MaxBytes>>20)
+		return nil, admin.TooBig.Errorf("the room's response exceeds the limit of %d MiB; read its state with 'trunkline store show'",
+			admin.MaxInspectBytes>>20)
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, timedOut(posts)
 	case err != nil:
@@ -111,52 +109,52 @@ func parse(response Response) reply {
 func (r reply) explainInspector() error {
 	switch r.code {
 	case "disabled":
-		return inspectionOff.errorf("inspection is off; pass { inspect: true } to serve() in the room's backend, and restart it")
+		return admin.InspectionOff.Errorf("inspection is off; pass { inspect: true } to serve() in the room's backend, and restart it")
 	case "not-found":
-		return notFound.errorf("%s", r.message)
+		return admin.NotFound.Errorf("%s", r.message)
 	case "conflict":
-		return conflict.errorf("the room has changed since that revision; read it again, and redo the change")
+		return admin.Conflict.Errorf("the room has changed since that revision; read it again, and redo the change")
 	case "failed":
-		return methodFailed.errorf("the room threw an exception, and is unchanged: %s", r.message)
+		return admin.MethodFailed.Errorf("the room threw an exception, and is unchanged: %s", r.message)
 	case "unknown-method":
-		return unknownMethod.errorf("%s", r.message)
+		return admin.UnknownMethod.Errorf("%s", r.message)
 	case "deleting":
-		return unavailable.errorf("the room is being deleted; retry in a moment")
+		return admin.Unavailable.Errorf("the room is being deleted; retry in a moment")
 	}
-	return badRequest.errorf("%s", r.message)
+	return admin.BadRequest.Errorf("%s", r.message)
 }
 
 // explainOther explains a response of a node, or of a room without an inspector.
 func (r reply) explainOther(posted bool) error {
 	switch {
 	case r.code == wire.CodeNoBackend.String():
-		return noBackend.errorf("no backend can serve the room (%s); start one, or read the room with 'trunkline store show'", r.message)
+		return admin.NoBackend.Errorf("no backend can serve the room (%s); start one, or read the room with 'trunkline store show'", r.message)
 	case r.code == wire.CodeRoomNotFound.String(), r.code == wire.CodeUnknownApp.String():
-		return notFound.errorf("room not found: %s", r.message)
+		return admin.NotFound.Errorf("room not found: %s", r.message)
 	case r.code == "too_large":
-		return tooBig.errorf("the request is too large; see 'trunkline apps set --max-message' and the backend's maxMessage: %s", r.message)
+		return admin.TooBig.Errorf("the request is too large; see 'trunkline apps set --max-message' and the backend's maxMessage: %s", r.message)
 	case r.code == "invalid_token":
-		return refused.errorf("the node rejected the app's secret (%s); check the secret and --app", r.message)
+		return admin.Refused.Errorf("the node rejected the app's secret (%s); check the secret and --app", r.message)
 	case r.code == "forbidden", r.code == wire.CodeBanned.String(), r.code == wire.CodeBackendVersion.String():
-		return refused.errorf("the room rejected the request (%s); check its name, which is KIND:ID", r.message)
+		return admin.Refused.Errorf("the room rejected the request (%s); check its name, which is KIND:ID", r.message)
 	case r.Status == http.StatusGatewayTimeout:
 		return timedOut(posted)
 	case r.code != "" && (r.Status == http.StatusServiceUnavailable || r.Status == http.StatusTooManyRequests):
-		return unavailable.errorf("the room is unavailable (%s); see 'trunkline rooms why'", r.message)
+		return admin.Unavailable.Errorf("the room is unavailable (%s); see 'trunkline rooms why'", r.message)
 	case posted:
-		return interrupted.errorf("the operation was interrupted with status %d, and may have taken effect", r.Status)
+		return admin.Interrupted.Errorf("the operation was interrupted with status %d, and may have taken effect", r.Status)
 	case r.code == "" && (r.Status == http.StatusBadGateway || r.Status == http.StatusServiceUnavailable): // as from a proxy
-		return unavailable.errorf("the room is unavailable (status %d); retry later", r.Status)
+		return admin.Unavailable.Errorf("the room is unavailable (status %d); retry later", r.Status)
 	case r.code == "bad_gateway":
-		return loadFailed.errorf("the room cannot load (%s); see its backend's log, and read its saved state with 'trunkline store show'", r.message)
+		return admin.LoadFailed.Errorf("the room cannot load (%s); see its backend's log, and read its saved state with 'trunkline store show'", r.message)
 	}
 	return ErrPlainHandlers
 }
 
 func timedOut(posted bool) error {
 	if posted {
-		return roomTimeout.errorf("the room did not respond in time, and the operation may still take effect; see 'trunkline rooms why'")
+		return admin.RoomTimeout.Errorf("the room did not respond in time, and the operation may still take effect; see 'trunkline rooms why'")
 	}
-	return roomTimeout.errorf("the room did not respond in time: a function blocks it, or it cannot load; " +
+	return admin.RoomTimeout.Errorf("the room did not respond in time: a function blocks it, or it cannot load; " +
 		"see 'trunkline rooms why', and read its saved state with 'trunkline store show'")
 }
