@@ -13,6 +13,9 @@ func (f *fakeTunnel) SendNotice(n tunnel.Notice) {
 	if _, asks := n.(tunnel.AskActivity); asks {
 		f.record("ask")
 	}
+	if f.onNotice != nil {
+		f.onNotice(n)
+	}
 }
 
 // askActivity lets two operators ask at once, and checks what the backend gets.

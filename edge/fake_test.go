@@ -59,6 +59,8 @@ type fakeTunnel struct {
 	onFlush          func()
 	onData           func(s *tunnel.Session, seq uint64, p []byte)
 	onTrace          func(tunnel.Trace)
+	onNotice         func(tunnel.Notice)
+	onProbe          func()
 
 	features     wire.Features // its capabilities
 	version      string
@@ -165,6 +167,9 @@ func (f *fakeTunnel) SendTrace(trace tunnel.Trace) {
 func (f *fakeTunnel) KeepIfSilent(keep func() bool) { f.keepIfSilent = keep }
 
 func (f *fakeTunnel) Probe(ctx context.Context) error {
+	if f.onProbe != nil {
+		f.onProbe()
+	}
 	if f.respondsToProbes && !f.paused.Load() {
 		return nil
 	}

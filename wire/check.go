@@ -36,7 +36,7 @@ const (
 	CheckDryRunOfRunning
 )
 
-// PingDryRuns is a flag that every backend sets in its answer to CheckPing, because a node of 0.8.0 asks for no dry runs without it.
+// PingDryRuns is the flag in the answer to CheckPing that states that the backend answers every check. Without it, a rollout sends none.
 const PingDryRuns = 1 << 0
 
 // MaxSample is the largest number of room IDs in the answer to CheckSample.

@@ -81,7 +81,7 @@ func (o *Owner) Abilities(ctx context.Context, id wire.BackendID) (Abilities, er
 	if err := t.Conn.Probe(ctx); err != nil {
 		return Abilities{}, errors.New("the backend does not respond; see its log")
 	}
-	can.Checks = chans.IsClosed(ping.answered)
+	can.Checks = chans.IsClosed(ping.answered) && len(ping.answer.Body) > 0 && ping.answer.Body[0]&wire.PingDryRuns != 0
 	can.DryRuns = can.Checks
 	return can, nil
 }

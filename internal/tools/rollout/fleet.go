@@ -202,7 +202,8 @@ func (f *fleet) setAbilities(backend uint64, can admin.BackendAbilities) {
 func (f *fleet) warn(progress func(string)) {
 	for _, b := range f.new {
 		if f.hasOld() && !f.abilities(b.ID).Checks {
-			progress(fmt.Sprintf("warning: backend %q does not support checks, so only the failures that it reports are noticed", b.BackendName))
+			progress(fmt.Sprintf("warning: backend %q does not support checks, so only the failures that it reports are noticed; upgrade its SDK",
+				b.BackendName))
 		}
 	}
 	for _, b := range f.listOld() {
