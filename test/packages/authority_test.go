@@ -3,7 +3,6 @@
 package packages
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
@@ -18,15 +17,13 @@ import (
 	"github.com/letsencrypt/pebble/v2/db"
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
-	"github.com/miekg/dns"
 
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// authority is Pebble at https://ADDRESS/acme. Without a Resolver, every name resolves to the server. It is a role, because it must
-// reach the server from outside to validate it.
+// authority is Pebble at https://ADDRESS/acme. It is a role, because it must reach a server from outside to validate it.
 type authority struct{ Address, Resolver, CertFile, KeyFile string }
 
 // trust is what a client needs to accept the authority's certificates.
@@ -51,18 +48,13 @@ func startAuthority(t *testing.T, outside *faultnet.Host, address, resolver stri
 func (a *authority) Run() error {
 	os.Setenv("PEBBLE_VA_NOSLEEP", "1")
 	os.Setenv("PEBBLE_WFE_NONCEREJECT", "0")
-	names, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	go dns.ActivateAndServe(names, nil, dns.HandlerFunc(resolveToServer))
 	api, err := net.Listen("tcp", a.Address+":443")
 	if err != nil {
 		return err
 	}
 	logger, store := log.Default(), db.NewMemoryStore()
 	issuer := ca.New(logger, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: 90 * 24 * 3600}})
-	front := wfe.New(logger, store, va.New(logger, 80, 443, false, cmp.Or(a.Resolver, names.Addr().String()), store), issuer, nil, false, false, 1, 1)
+	front := wfe.New(logger, store, va.New(logger, 80, 443, false, a.Resolver, store), issuer, nil, false, false, 1, 1)
 	mux := http.NewServeMux()
 	mux.Handle("/", front.Handler())
 	mux.Handle("/acme", http.RedirectHandler(wfe.DirectoryPath, http.StatusFound))
@@ -70,12 +62,4 @@ func (a *authority) Run() error {
 	root := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.GetRootCert(0).DER})
 	harness.Emit(harness.Event{Key: base64.StdEncoding.EncodeToString(hash[:]), Text: string(root)})
 	return http.ServeTLS(api, mux, a.CertFile, a.KeyFile)
-}
-
-func resolveToServer(w dns.ResponseWriter, query *dns.Msg) {
-	answer := new(dns.Msg).SetReply(query)
-	if question := query.Question[0]; question.Qtype == dns.TypeA {
-		answer.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: question.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(serverAddr)}}
-	}
-	_ = w.WriteMsg(answer)
 }

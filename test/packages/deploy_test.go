@@ -4,47 +4,28 @@ package packages
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const gameURL = "https://" + serverName
 
-// These are the commands of a project from 0.6.0, which has its own scripts.
-const (
-	upload        = `scp -r dist deploy "$CLONE/dist/trunkline.deb" root@game.example.com:`
-	setup         = "ssh root@game.example.com sh deploy/setup.sh game.example.com you@example.com"
-	release       = "ssh root@game.example.com sh deploy/release.sh"
-	releaseAgain  = "scp -r dist deploy root@game.example.com:\n" + release
-	releaseBefore = release + " --back"
-)
-
-// releasedScripts returns the directory deploy of a project from 0.6.0.
-func releasedScripts(t *testing.T) string {
-	return filepath.Join(testenv.CheckOut(t, "2b01da55"), "cmd/trunkline/starter/templates/shared/deploy")
-}
-
-// The scripts of an existing project run with today's package and SDKs.
 func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	t.Parallel()
-	deb, host := debianPackage(t), bootServer(t)
-	game := newShooter(t, "CLONE="+t.TempDir(), "PATH="+host.remoteTools()+":"+os.Getenv("PATH"))
-	game.run(fmt.Sprintf(`mkdir "$CLONE/dist"; ln -s %q "$CLONE/dist/trunkline.deb"`, deb))
-	game.run(fmt.Sprintf("cp %q/* deploy", releasedScripts(t)))
-	deployFirst(game, host)
+	w := newInternet(t)
+	game, host := w.newGameFrom("shooter"), w.boot("syd")
+	r := releases{deployedGame: game, host: host}
+	r.deployFirst()
 	host.checkExposure()
 	game.checkImage()
-	game.run("cp -r dist ../first")
-	changeShooter(game)
-	game.run("npm run build") // before the match, whose two windows would slow the build
+	r.buildSecond()
+	r.deployWithoutRecords()
 
-	browser := host.startBrowser()
+	// The developer mode lets WebTransport accept a root that is not a public one.
+	browser := w.startBrowser("--window-size=500,400", "--webtransport-developer-mode")
 	ann, bob := openShooter(t, browser, "/"), openShooter(t, browser, "/")
 	ann.EnterOver("Ann", "webtransport")
 	bob.EnterOver("Bob", "websocket")
@@ -56,97 +37,46 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	ann.awaitTicks()
 	bob.awaitTicks()
 
-	deployBroken(game, host, releaseAgain)
+	r.deployBroken()
 	ann.awaitTicks()
-	variants := releases{game, host, ann.awaitTicks, releaseAgain}
-	variants.deployBad(`if (saved) throw new Error("a bad release")`, "load")
-	variants.deployBad(`room.every(50, () => { if (room.sessions.length) throw new Error("a bad release"); })`, "every")
-	variants.deploySlowAndGoBack()
-	deployAgain(game, host, withFlags(releaseAgain, "--watch 1s"))
+	r.deployBad(failToLoad, "load")
+	ann.awaitTicks()
+	r.deployBad(`room.every(50, () => { if (room.sessions.length) throw new Error("a bad release"); })`, "every")
+	ann.awaitTicks()
+	r.deploySlow()
+	ann.awaitTicks()
+	r.rollBack()
+	ann.awaitTicks()
+	r.deploySecond()
 	for _, p := range []pilot{ann, bob} {
 		p.WaitUntil(`$("section[aria-label=Result]")`)
 		p.awaitOneMatchEach()
-		p.WaitUntil(`sockets.size > 0 && closedSockets === 0`)
+		if closed := p.WaitUntil(`JSON.stringify(closedSockets)`); closed != "[]" {
+			t.Errorf("a player's sockets were closed: %s", closed)
+		}
 	}
 	host.killBackend() // the next one would repeat a post that is not settled
 	visitor := openShooter(t, browser, "/play/42")
 	visitor.WaitUntil(`document.title === "Second release"`)
 	visitor.awaitOneMatchEach()
 	host.checkExposure()
-	variants.failToGoBack()
+	r.failToRollBack()
 	for _, p := range []pilot{ann, bob} {
 		p.expectFailedLoads()
 	}
-	variants.deployBadWithoutBackend()
-}
-
-func newShooter(t *testing.T, env ...string) project {
-	game := project{t, t.TempDir(), append(os.Environ(), env...)}
-	game.run(fmt.Sprintf("%q new --template shooter .; npm install --prefer-offline --no-audit --no-fund", harness.Binary(t)))
-	return game
-}
-
-func deployFirst(game project, host *server) {
-	t := game.t
-	game.run("npm run build")
-	game.run(`sed -i '1s/^/\xef\xbb\xbf/; s/$/\r/' deploy/setup.sh deploy/release.sh`) // as an editor on Windows may save them
-	game.run(upload)
-	host.offerNode("18.20.4")
-	game.fails(setup, "the game needs Node 20")
-	host.offerNode("20.19.2")
-	names := host.startNameServer()
-	game.fails(setup, "has no A or AAAA record yet")
-	host.run("! systemctl is-active trunkline && ! grep ^acme-domain /etc/trunkline/trunkline.yaml") // so nothing was ordered
-	names.set(serverName + ". A " + serverAddr)
-	game.run(setup)
-	names.set() // a server that has its certificate needs no check
-	host.run("echo MATCH_SECONDS=3600 >>/etc/game.env")
-	settings := host.run("cat /etc/game.env /etc/trunkline/trunkline.yaml")
-	game.run(setup)
-	if host.run("cat /etc/game.env /etc/trunkline/trunkline.yaml") != settings {
-		t.Error("a second setup has changed the secret or the settings")
-	}
-	game.run(release)
-
-	// The app has the ID of `trunkline dev`, whose secret everybody knows.
-	out, _ := host.machine.Command("sh", "-c", "NODE_URL=localhost:7147 APP_SECRET=dev-secret STORE_DIR=/tmp timeout 60 node /opt/game/releases/*/server/main.js").CombinedOutput()
-	if !strings.Contains(string(out), "check the secret") {
-		t.Errorf("a backend with the secret of `trunkline dev` was not refused:\n%s", out)
-	}
-}
-
-func deployBroken(game project, host *server, commands string) {
-	service, script := host.backendService(), checkPage(host)
-	game.run(`mv dist/server/main.js .; echo 'throw new Error("a broken build")' >dist/server/main.js`)
-	game.fails(commands, "Error: a broken build")
-	game.run("mv main.js dist/server")
-	if checkPage(host) != script || host.backendService() != service {
-		game.t.Error("a build that cannot start has replaced the page or the backend")
-	}
-}
-
-func deployAgain(game project, host *server, commands string) {
-	service, script := host.backendService(), checkPage(host)
-	host.run("cd /opt/game/releases; mkdir 20000101-1 20000101-2 20000101-3 20000101-4")
-	game.run(commands)
-	if response, _ := host.get(gameURL + script); checkPage(host) == script || host.backendService() == service || response.StatusCode != 200 {
-		game.t.Errorf("the page or the backend is still the old one, or the old page's script has status %d", response.StatusCode)
-	}
-	if kept := strings.Fields(host.run("ls /opt/game/releases")); len(kept) != 5 || kept[0] != "20000101-2" {
-		game.t.Errorf("the releases %q were kept, want the last five", kept)
-	}
+	r.deployBadWithoutBackend()
 }
 
 // checkPage returns the path of the page's script.
-func checkPage(host *server) string {
-	t := host.t
+func (w *internet) checkPage() string {
+	t := w.t
 	t.Helper()
-	response, page := host.get("http://" + serverName)
+	response, page := w.get("http://" + serverName)
 	script := regexp.MustCompile(`src="(/assets/.*?\.js)"`).FindStringSubmatch(page)
 	if script == nil || response.TLS == nil {
 		t.Fatalf("plain HTTP leads to %s, with:\n%s", response.Request.URL, page)
 	}
-	if response, _ = host.get(gameURL + script[1]); response.StatusCode != 200 || !response.Uncompressed {
+	if response, _ = w.get(gameURL + script[1]); response.StatusCode != 200 || !response.Uncompressed {
 		t.Errorf("%s has status %d, or was not compressed", script[1], response.StatusCode)
 	}
 	return script[1]
@@ -179,19 +109,20 @@ func (p pilot) expectFailedLoads() {
 	p.ExpectedWarning = "Room arena:" + p.WaitUntil(`location.hash.slice(1)`) + ": reconnecting. Internal error"
 }
 
-// watchSockets returns once it has found the match's WebSocket or the streams of its WebTransport, whose ends it counts.
+// watchSockets returns once it has found the match's WebSocket or the streams of its WebTransport, whose ends it records.
 func (p pilot) watchSockets() {
 	p.WaitUntil(`(() => {
-		const { send } = WebSocket.prototype, { write } = WritableStreamDefaultWriter.prototype, count = () => closedSockets++;
-		Object.assign(globalThis, { sockets: new Set(), closedSockets: 0 });
+		const { send } = WebSocket.prototype, { write } = WritableStreamDefaultWriter.prototype;
+		const record = (what) => closedSockets.push(new Date().toISOString() + " " + what);
+		Object.assign(globalThis, { sockets: new Set(), closedSockets: [] });
 		WritableStreamDefaultWriter.prototype.write = function (data) {
-			if (!sockets.has(this)) this.closed.then(count, count);
+			if (!sockets.has(this)) this.closed.then(() => record("WebTransport"), (error) => record("WebTransport " + error));
 			sockets.add(this);
 			return write.call(this, data);
 		};
 		return WebSocket.prototype.send = function (data) {
+			if (!sockets.has(this)) this.addEventListener("close", ({ code, reason }) => record(["WebSocket", code, reason].join(" ")));
 			sockets.add(this);
-			this.addEventListener("close", count);
 			send.call(this, data);
 		};
 	})()`)

@@ -4,7 +4,12 @@ package packages
 
 import (
 	"bufio"
+	"context"
+	"crypto/tls"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -102,7 +107,8 @@ func (w *internet) boot(region string) *server {
 
 func (w *internet) setUp(region string, machine machine) *server {
 	s := &server{t: w.t}
-	s.adopt(machine, w.apiCertificate)
+	s.adopt(machine)
+	s.install(w.apiCertificate, "/etc/ssl/certs/pebble.pem")
 	s.install(w.publicKey, "/etc/ssh/developer.pub")
 	s.run(`rm -f /etc/resolv.conf; echo nameserver ` + w.address("resolver") + ` >/etc/resolv.conf
 		hostname ` + region + `; echo 127.0.0.1 localhost ` + region + ` >/etc/hosts
@@ -138,9 +144,27 @@ func (w *internet) revive(region string) {
 	w.servers[region].run("systemctl start --no-block $(ls /etc/systemd/system/multi-user.target.wants)")
 }
 
-func (w *internet) startBrowser() *harness.Browser {
-	return harness.StartBrowserOn(w.t, w.players, "--no-proxy-server", "--window-size=700,700",
-		"--ignore-certificate-errors-spki-list="+w.issued.issuerHash)
+// startBrowser trusts the authority. The given flags override its own.
+func (w *internet) startBrowser(flags ...string) *harness.Browser {
+	own := []string{"--no-proxy-server", "--window-size=700,700", "--ignore-certificate-errors-spki-list=" + w.issued.issuerHash}
+	return harness.StartBrowserOn(w.t, w.players, append(own, flags...)...)
+}
+
+// get fetches a URL as a player from the machine in Sydney, follows redirects, and verifies the certificate.
+func (w *internet) get(url string) (response *http.Response, body string) {
+	w.t.Helper()
+	client := http.Client{Timeout: harness.Timeout, Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{RootCAs: w.issued.roots}, DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return w.players.Dial(ctx, network, strings.Replace(address, serverName, w.address("syd"), 1))
+		},
+	}}
+	response, err := client.Get(url)
+	harness.Check(w.t, err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	harness.Check(w.t, err)
+	return response, string(text)
 }
 
 // deployedGame is a new project on the developer's computer.

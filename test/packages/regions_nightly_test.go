@@ -5,11 +5,13 @@ package packages
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestDeployedMatchSurvivesEverything(t *testing.T) {
@@ -137,13 +139,7 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 	w := newInternet(t)
 	game, host := w.newGame(), w.boot("fra")
 	w.publishRecords("  " + serverName + ". A " + w.address("fra"))
-	host.offerNode("20.19.2")
-	game.run(fmt.Sprintf("cp %q/* deploy; npm run build; mkdir -p clone/dist; cp %q clone/dist/trunkline.deb", releasedScripts(t), debianPackage(t)))
-	scripts := w.developer.Command("sh", "-ec", "CLONE=clone; "+strings.Replace(upload, "scp", "scp -O", 1)+"\n"+setup+"\n"+release)
-	scripts.Dir = game.dir
-	if out, err := scripts.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	game.deployWithOldScripts(host)
 	match := startMatch(t, w.startBrowser(), gameURL)
 
 	game.list("processes:", "fra")
@@ -185,6 +181,24 @@ func TestDeployAdoptsTheServerOfAnOlderProject(t *testing.T) {
 	game.isRejected("deploy", "but this deploy would use")
 	game.isRejected("restore "+backup, "set DATABASE_URL, or add --switch-store")
 	match.move()
+}
+
+// deployWithOldScripts sets up a host with the scripts of a project from 0.6.0, and today's package and SDKs.
+func (g *deployedGame) deployWithOldScripts(host *server) {
+	// setup.sh installs Node with apt, which has no mirror here. Packages of the host may depend on nodejs:any, which needs Multi-Arch.
+	host.run(`sed -i '/^Package: nodejs$/,/^$/d' /var/lib/dpkg/status; touch /var/lib/dpkg/info/nodejs.list
+		printf 'Package: nodejs\nStatus: install ok installed\nArchitecture: %s\nMulti-Arch: allowed\nVersion: 20.19.2\nMaintainer: none\nDescription: none\n\n' \
+			"$(dpkg --print-architecture)" >>/var/lib/dpkg/status`)
+
+	scripts := filepath.Join(testenv.CheckOut(g.t, "2b01da55"), "cmd/trunkline/starter/templates/shared/deploy")
+	g.run(fmt.Sprintf("cp %q/* deploy; npm run build; mkdir -p clone/dist; cp %q clone/dist/trunkline.deb", scripts, debianPackage(g.t)))
+	cmd := g.world.developer.Command("sh", "-ec", `scp -O -r dist deploy clone/dist/trunkline.deb root@game.example.com:
+		ssh root@game.example.com sh deploy/setup.sh game.example.com you@example.com
+		ssh root@game.example.com sh deploy/release.sh`)
+	cmd.Dir = g.dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		g.t.Fatalf("%v\n%s", err, out)
+	}
 }
 
 // The machines have the settings of the Terraform module node, and are started as by nodes.sh.

@@ -88,7 +88,7 @@ func growToThreeRegions(w *internet) (*deployedGame, *harness.Browser, *match) {
 func (g *deployedGame) checkExposure() {
 	t, w := g.t, g.world
 	t.Helper()
-	variable := func(name string) string { return w.servers["syd"].run(`. /etc/game.env; echo "$` + name + `"`) }
+	variable := w.servers["syd"].variable
 	database, err := url.Parse(variable("DATABASE_URL"))
 	harness.Check(t, err)
 	password, _ := database.User.Password()
