@@ -1,7 +1,8 @@
 package cluster_test
 
 import (
-	"os/exec"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // An outdated copy of a voter must not vote. If the original and a second voter crashed, the copy could form a majority with
@@ -68,10 +70,25 @@ func copyData(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
 	synctest.Wait() // a running node may be replacing its state file
 	dir := filepath.Join(t.TempDir(), "copy")
-	if out, err := exec.Command("cp", "-Rp", n.Dir, dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	testenv.Check(t, copyDir(n.Dir, dir))
 	return dir
+}
+
+// copyDir copies a directory with its permissions. Running cp instead would keep this package out of Go's test cache.
+func copyDir(from, to string) error {
+	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+		return err
+	}
+	return fs.WalkDir(os.DirFS(from), ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := os.Stat(filepath.Join(from, name))
+		if err != nil {
+			return err
+		}
+		return os.Chmod(filepath.Join(to, name), info.Mode())
+	})
 }
 
 // A copy of the only voter must stop, because it could elect itself and form a second cluster.

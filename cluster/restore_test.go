@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -115,7 +114,7 @@ type copyingReader struct {
 
 func (r *copyingReader) Read(b []byte) (int, error) {
 	if _, err := os.Stat(r.to); err != nil {
-		if err := exec.Command("cp", "-a", r.from, r.to).Run(); err != nil {
+		if err := copyDir(r.from, r.to); err != nil {
 			return 0, err
 		}
 	}
