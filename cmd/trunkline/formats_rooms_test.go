@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -22,9 +20,6 @@ import (
 
 // storedApps are named after the SDK that has written their rooms.
 var storedApps = []string{"go", "js"}
-
-// storeReaders start a backend on each current SDK.
-var storeReaders = map[string]func(*testing.T, formats.Backend){"go": startGoBackend, "js": startJSBackend}
 
 // farAlarm is the alarm of the rooms "resting" and "held", in Unix milliseconds.
 const farAlarm = "5000000000000"
@@ -64,27 +59,29 @@ func checkSameJSON[T any](t *testing.T, what string, got, want []T) {
 	}
 }
 
-// Each current SDK continues the rooms that each released SDK has stored.
+// The current Go SDK continues the rooms that each released SDK has stored.
 func TestStoredRoomsOfEveryReleaseContinue(t *testing.T) {
 	t.Parallel()
+	checkStoredRoomsContinue(t, startGoBackend)
+}
+
+func checkStoredRoomsContinue(t *testing.T, start func(*testing.T, formats.Backend)) {
 	for _, release := range formats.Releases {
 		if release.Level < 3 { // sdk/store has the rooms of 0.2.0
 			continue
 		}
-		for reader, start := range storeReaders {
-			t.Run(release.Commit+"/"+reader, func(t *testing.T) {
-				t.Parallel()
-				f := formats.Unpack(t, release.Commit)
-				n := startReleased(t, f, f.Path("data"))
-				for _, app := range storedApps {
-					start(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: formats.Secret(app), Store: f.Path("stores", app)})
-					n.adoptClaimedStore(t, release, app)
-				}
-				for _, app := range storedApps {
-					n.checkStoredApp(t, release, app, f.Path("stores", app))
-				}
-			})
-		}
+		t.Run(release.Commit, func(t *testing.T) {
+			t.Parallel()
+			f := formats.Unpack(t, release.Commit)
+			n := startReleased(t, f, f.Path("data"))
+			for _, app := range storedApps {
+				start(t, formats.Backend{Tunnel: n.ports.Tunnel[0], Secret: formats.Secret(app), Store: f.Path("stores", app)})
+				n.adoptClaimedStore(t, release, app)
+			}
+			for _, app := range storedApps {
+				n.checkStoredApp(t, release, app, f.Path("stores", app))
+			}
+		})
 	}
 }
 
@@ -104,15 +101,6 @@ func (n releasedNode) adoptClaimedStore(t *testing.T, release formats.Release, a
 }
 
 func startGoBackend(t *testing.T, b formats.Backend) { testenv.Go(t, b.Run) }
-
-func startJSBackend(t *testing.T, b formats.Backend) {
-	testenv.NeedTools(t, "node")
-	testenv.Go(t, func(ctx context.Context) error {
-		cmd := exec.CommandContext(ctx, "node", "../../test/formats/testdata/backend.mjs", b.Tunnel, b.Secret, b.Store)
-		cmd.Stderr = os.Stderr
-		return cmd.Run()
-	})
-}
 
 func (n releasedNode) checkStoredApp(t *testing.T, release formats.Release, app, storeName string) {
 	t.Helper()

@@ -11,7 +11,16 @@ import (
 	"github.com/trunkline-edge/trunkline"
 )
 
+// setRevision stamps the program as the Makefile does, so the test must not be parallel. Without a revision, `new` runs git, which would
+// keep this package out of Go's test cache.
+func setRevision(t *testing.T) {
+	before := revision
+	revision = "0123456789abcdef0123456789abcdef01234567"
+	t.Cleanup(func() { revision = before })
+}
+
 func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
+	setRevision(t)
 	dir, term := filepath.Join(t.TempDir(), "games", "my game"), newTestCLI("")
 	if code := runCLI(t, term, "new", dir); code != 0 || !strings.Contains(term.out.String(), "cd '"+dir+"'\n  npm install\n  npm run dev\n") {
 		t.Fatalf("exit status %d, output:\n%s%s", code, &term.out, &term.err)
@@ -28,6 +37,7 @@ func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
 }
 
 func TestNewWithAPackageManagerDependsOnThisVersionAndCopiesNothing(t *testing.T) {
+	setRevision(t)
 	for _, manager := range []string{"npm", "pnpm"} {
 		dir, term := t.TempDir(), newTestCLI("")
 		code := runCLI(t, term, "new", "--install-with", manager, dir)
@@ -58,6 +68,7 @@ func TestNewRefusesAnUnknownPackageManager(t *testing.T) {
 }
 
 func TestNewWritesTheChosenTemplateWithTheSharedFiles(t *testing.T) {
+	setRevision(t)
 	for title, flags := range map[string][]string{"Four in a row": nil, "Six Ships": {"--template", "shooter"}} {
 		dir, term := t.TempDir(), newTestCLI("")
 		if runCLI(t, term, append([]string{"new", "--install-with", "npm", dir}, flags...)...) != exitOK {
@@ -75,6 +86,7 @@ func TestNewWritesTheChosenTemplateWithTheSharedFiles(t *testing.T) {
 }
 
 func TestNewGivesEachProjectItsOwnSecrets(t *testing.T) {
+	setRevision(t)
 	secrets := map[string]bool{}
 	for range 2 {
 		dir, term := t.TempDir(), newTestCLI("")
@@ -110,6 +122,7 @@ func TestNewRefusesAnUnknownTemplate(t *testing.T) {
 }
 
 func TestNewLeavesExistingFilesAlone(t *testing.T) {
+	setRevision(t)
 	file := writeFile(t, "package.json", "mine", 0o600)
 	for target, want := range map[string]string{filepath.Dir(file): "is not empty", file: "not a directory", "": "name is empty"} {
 		term := newTestCLI("")
@@ -132,6 +145,7 @@ func TestPathsAreQuotedForTheShell(t *testing.T) {
 }
 
 func TestNewAcceptsAFolderWithOnlyTheFilesOfTools(t *testing.T) {
+	setRevision(t)
 	dir, term := filepath.Dir(writeFile(t, ".gitignore", "mine", 0o600)), newTestCLI("")
 	for _, name := range []string{".git", ".DS_Store", "Thumbs.db", ".idea", "LICENSE", "._game"} {
 		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {

@@ -3,8 +3,11 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alecthomas/kong"
 )
 
 func TestCommandStopsIfNPMKeptItsFlag(t *testing.T) {
@@ -102,5 +105,42 @@ func TestHealthyNPMRunIsNotRejected(t *testing.T) {
 				t.Error(got)
 			}
 		})
+	}
+}
+
+// A new flag, or a new version of npm, may need an entry in npmExpansions, or collide with harmlessSettings.
+func TestEveryFlagThatNPMKeepsIsRecognized(t *testing.T) {
+	t.Parallel()
+	parser, _ := newParser(new(commands), &newTestCLI("").cli)
+	line, flags := "npm run admin", map[string]*kong.Flag{}
+	for _, command := range parser.Model.Leaves(false) {
+		if slices.Contains([]string{"serve", "dev", "demo", "drill", "agent", "config check"}, command.Path()) { // not for a live game
+			continue
+		}
+		for _, flag := range command.Flags {
+			// With --prefix or --csv, npm does not run the script. The negative flags would hide others, and npm never exports --key.
+			if flags[flag.Name] == nil && !slices.Contains([]string{"prefix", "csv", "no-follow", "no-browser", "key"}, flag.Name) {
+				flags[flag.Name], line = flag, line+" --"+flag.Name
+				if !flag.IsBool() {
+					line += "=1"
+				}
+			}
+		}
+	}
+	environ := runNPM(t, "", line).Environ
+	for name, flag := range flags {
+		if len(parseNPMRun(environ).settings().find([]*kong.Flag{flag}, false)) == 0 {
+			t.Errorf("npm keeps --%s unnoticed", name)
+		}
+	}
+}
+
+// These commands have no --dry-run, and reject it after "--". Without "--", they would change the live game.
+func TestCommandStopsIfNPMKeptDryRun(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"npm run deploy --dry-run", "npm run rollback --dry-run"} {
+		if got := runNPM(t, "", line).Error; !strings.Contains(got, "has no --dry-run") {
+			t.Errorf("%s: got %q", line, got)
+		}
 	}
 }
