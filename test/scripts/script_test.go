@@ -69,12 +69,15 @@ func readScripts(t *testing.T, path string, common map[string][]step) (scripts [
 // Rule 46.4: The sender learns once of a post that is refused, fails or is given up, also if the target's first answer is lost.
 //
 // Proves rules 7.2, 11.5, 25.8, 32.1, 33.4, 35.1, 36.1, 37.1 and 43.3.
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { runScripts(t, "testdata") }
+
+// runScripts runs the scenarios of a directory against both SDKs.
+func runScripts(t *testing.T, dir string) {
 	commonPath, common := filepath.Join("testdata", "common.txt"), map[string][]step{}
 	for _, s := range readScripts(t, commonPath, nil) {
 		common[s.name] = s.steps
 	}
-	paths, err := filepath.Glob("testdata/*.txt")
+	paths, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	testenv.Check(t, err)
 	process := jsbubble.Start(t, *backendProgram)
 	for _, path := range paths {
