@@ -32,7 +32,7 @@ func TestEveryCallOfGitNamesASafeDirectory(t *testing.T) {
 			return
 		}
 		for line := range strings.Lines(readFile(t, file)) {
-			if call.MatchString(line) && !comment.MatchString(line) && !strings.Contains(line, "safe.directory") {
+			if strings.Contains(line, "git") && call.MatchString(line) && !comment.MatchString(line) && !strings.Contains(line, "safe.directory") {
 				t.Errorf("%s runs git without safe.directory; use testenv.CheckOut: %s", file, strings.TrimSpace(line))
 			}
 		}

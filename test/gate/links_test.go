@@ -23,10 +23,17 @@ var (
 var citingFiles = []string{".go", ".js", ".mjs", ".ts", ".yaml", ".yml", ".sh", ".h", ".gd", ".cs", ".tf"}
 
 func TestDocumentLinksResolve(t *testing.T) {
+	anchorsOf := map[string][]string{} // by page
+	hasAnchor := func(file, anchor string) bool {
+		if anchorsOf[file] == nil {
+			anchorsOf[file] = anchors(readFile(t, file))
+		}
+		return slices.Contains(anchorsOf[file], anchor)
+	}
 	check := func(from, file, anchor string) {
 		if _, err := os.Stat(filepath.Join(root, file)); err != nil {
 			t.Errorf("%s links to %s, which does not exist", from, file)
-		} else if anchor != "" && path.Ext(file) == ".md" && !slices.Contains(anchors(readFile(t, file)), anchor) {
+		} else if anchor != "" && path.Ext(file) == ".md" && !hasAnchor(file, anchor) {
 			t.Errorf("%s links to %s#%s, which is no heading there", from, file, anchor)
 		}
 	}
