@@ -69,10 +69,10 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(ACTIONLINT) $(JS_TOOLS) $(SITE_TOOLS) e
 	@$(LOGGED) $(CHECK_TEST) -run TestOtherSystemsCompile .
 
 UNIT_STAGES := build '-j2 unit js cover'
-test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
+test: ## run the quick tests of all Go and JavaScript packages; needs only Go and Node
 	@$(STAGES) $(UNIT_STAGES)
 
-test-ci: test ## also run lint, govulncheck, the site's build, the race detector, faults in fake time and compatibility (needs root)
+test-ci: test ## also run the slow tests, lint, govulncheck, the site's build, the race detector, faults in fake time and compatibility (needs root)
 	@$(STAGES) -append $(if $(SECOND_TRY),-second-try) $(CI_STAGES)
 
 test-all: test ## run test-ci, and the suites with browsers, clusters of processes, deployments and real software (needs root)

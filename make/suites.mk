@@ -1,7 +1,7 @@
 # The steps of `make test-ci` and `make test-all`. Each can run alone.
 
 # CI runs the steps that compute rather than wait. The heavy ones run one after the other, and the checks take the CPU time that they leave.
-HEAVY_STEPS := race plain volume faults fake-time released
+HEAVY_STEPS := race plain volume js-volume faults fake-time released
 CI_STAGES   := 'downloads | build compile-race tools' '$(HEAVY_STEPS) | nice lint site-check vulncheck' '-j2 js-node runtimes'
 
 # `make test-all` adds the suites that start real processes. They run once everything is compiled, the longest first, and the crowded
@@ -55,11 +55,14 @@ RACE_TEST = $(RACE_BUILD) $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'env CGO_ENABLED=
 
 # These are the files with the tag e2e in the packages that are no suite. The skipped tests have other targets, the last four race-rest.
 VOLUME_FILES = $(shell grep -rlE --include='*_test.go' --exclude-dir=node_modules '^//go:build .*e2e' $(filter-out test/,$(wildcard */)) \
-  test/badrelease test/manual test/runner test/scripts test/simulation)
+  test/badrelease test/gate test/manual test/runner test/scripts test/simulation)
 VOLUME_TESTS = $(shell sed -nE 's/^func (Test\w+).*/^\1$$/p' $(VOLUME_FILES) | paste -sd '|')
-volume: build $(JS_TOOLS) ## run the tests that `make test` leaves out, because they compile programs or take long
-	@$(LOGGED) $(GO_TEST) -p 3 $(sort $(patsubst %/,./%,$(dir $(VOLUME_FILES)))) -run '$(VOLUME_TESTS)' \
-	  -skip 'TestRealS3Server|TestPostgresRooms|TestRealPatroni|TestResolverShares|TestDrillWithRealProcesses|TestGroff|TestSmoke'
+volume: build $(JS_TOOLS) ## run the tests that `make test` leaves out, because they start programs or take long
+	@$(LOGGED) env GOGC=400 $(GO_TEST) -p 3 $(sort $(patsubst %/,./%,$(dir $(VOLUME_FILES)))) -run '$(VOLUME_TESTS)' \
+	  -skip '$(GATE_TESTS)|TestRealS3Server|TestPostgresRooms|TestRealPatroni|TestResolverShares|TestDrillWithRealProcesses|TestGroff|TestSmoke'
+
+js-volume: build $(JS_TOOLS) ## run the JavaScript tests that `make test` leaves out, because they compute for long
+	@$(LOGGED) npm run --silent --prefix $(JS) test:volume
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(LOGGED) $(GO_TEST) -parallel 4 ./test/faults
@@ -133,6 +136,6 @@ $(COVER_STEPS): cover-%:
 	@$(LOGGED) $(CACHED_TEST) -coverpkg=$(packages) -coverprofile=$(LOGS)/$@.out $(packages)
 
 # This step comes last, because it reads all logs.
+GATE_TESTS := TestStatementsAreCovered|TestNoLogShowsASecret|TestNoTestAlwaysSkips
 gate: ## check the coverage, and the logs for secrets and for tests that always skip
-	@$(LOGGED) env TRUNKLINE_LOGS=$(LOGS) TRUNKLINE_COVER=$(LOGS) $(GO_TEST) ./test/gate \
-	  -run 'TestStatementsAreCovered|TestNoLogShowsASecret|TestNoTestAlwaysSkips'
+	@$(LOGGED) env TRUNKLINE_LOGS=$(LOGS) TRUNKLINE_COVER=$(LOGS) $(GO_TEST) ./test/gate -run '$(GATE_TESTS)'

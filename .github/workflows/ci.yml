@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [test, lint vulncheck site-check, race plain, fake-time faults volume, packages deployments, cluster world,
+        steps: [test, lint vulncheck site-check, race plain js-volume, fake-time faults volume, packages deployments, cluster world,
           node js-node quick-start compat-clustered, browser transports, real released examples postgres s3 runtimes]
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts, and wait for processes that only an init collects. Chromium and the disks of simulated

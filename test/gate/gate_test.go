@@ -136,6 +136,8 @@ func parseTableRows(body string) []string {
 	return rows
 }
 
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+
 // testNames returns the names of all functions in the module's test files.
 func testNames(t *testing.T) map[string]bool {
 	t.Helper()

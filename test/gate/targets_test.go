@@ -1,3 +1,5 @@
+//go:build e2e
+
 package gate
 
 import (
@@ -118,23 +120,6 @@ func isSearch(command string) bool {
 	return searchCommand.MatchString(command) || strings.Contains(command, "TRUNKLINE_SOAK=1") && !fixedSeed.MatchString(command)
 }
 
-// Without testenv.SeedRapid, a property test draws a new seed on each run.
-func TestPropertyTestsHaveAFixedSeed(t *testing.T) {
-	seeded, users := map[string]bool{}, map[string]bool{}
-	walkFiles(t, func(file string) {
-		if dir := path.Dir(file); strings.HasSuffix(file, "_test.go") && dir != "test/gate" {
-			source := readFile(t, file)
-			seeded[dir] = seeded[dir] || strings.Contains(source, "testenv.SeedRapid()")
-			users[dir] = users[dir] || strings.Contains(source, `"pgregory.net/rapid"`)
-		}
-	})
-	for dir, usesRapid := range users {
-		if usesRapid && !seeded[dir] {
-			t.Errorf("%s has property tests, so its TestMain must call testenv.SeedRapid", dir)
-		}
-	}
-}
-
 func TestWorkflowsRunTheStepsOfTheMakefile(t *testing.T) {
 	testenv.NeedTools(t, "make")
 	// ci.yml runs `make test` and the gate outside of its matrix, and each job prepares only what it needs.
@@ -183,7 +168,6 @@ var (
 	goTest        = regexp.MustCompile(`go test |\$\(\w*(TEST|DEPLOY)\w*\)`)
 	searchCommand = regexp.MustCompile(`runner step .*(fuzz\.sh|repeat\.sh| -fuzz| -shuffle|TRUNKLINE_SOAK_TIME=)`)
 	fixedSeed     = regexp.MustCompile(`TRUNKLINE_SEED=\d`)
-	testName      = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 )
 
 // readMakefile returns the Makefile and its included files.

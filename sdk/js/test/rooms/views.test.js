@@ -2,54 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { Room, event, handlersOf } from "../../rooms/server/rooms.js";
-import { apply } from "../../rooms/shared/patch.js";
-import { seeded } from "../typed.js";
-
-const viaJSON = (value) => JSON.parse(JSON.stringify(value));
-const listOf = (length, make = (i) => i) => Array.from({ length }, (_, i) => make(i));
-const usersOf = (count) => listOf(count, (i) => `user${i}`);
-
-/** Loads a room that commits immediately. Each of its sessions keeps what it was sent, and patches its view as a client does. */
-function open(Class) {
-  const handlers = handlersOf({ test: Class }).kinds.test, errors = [], sessions = [];
-  const room = {
-    name: "test", alarm: null, sessions, signal: AbortSignal.abort(), checkPosts() {}, storeWhen() {}, skipCommitWhen() {},
-    committed: async () => true, track: (_, action) => action(), do: async (action) => Promise.resolve().then(action).catch((error) => errors.push(error)),
-  };
-  handlers.load(room);
-  const { host } = room.data;
-
-  function newSession(user) {
-    const session = {
-      user, name: user, info: {}, sent: [], events: [],
-      send(data) {
-        const { view = session.view, patches = [], events = [] } = JSON.parse(data);
-        session.sent.push(data);
-        session.events.push(...events);
-        session.view = patches.reduce((value, patch) => apply(value, patch), view);
-      },
-    };
-    return session;
-  }
-
-  return {
-    sessions, errors,
-    get state() { return host.record.state; },
-    async join(...users) {
-      const added = users.map(newSession);
-      sessions.push(...added);
-      await Promise.all(added.map((session) => handlers.join(room, session)));
-      await Promise.all(added.map((session) => handlers.message(room, session, Buffer.from('{"page":"page","n":1,"settled":0}'))));
-      await nextTurn();
-    },
-    async change(action) {
-      await host.executor.run({ name: "act", action: () => action(host.instance.object) });
-      await nextTurn();
-    },
-  };
-}
+import { Room, event } from "../../rooms/server/rooms.js";
+import { listOf, open, usersOf, viaJSON } from "../views.js";
 
 /** Counts every read of a frozen list's items and of their fields, without making anything mutable. */
 function countedLists() {
@@ -177,38 +131,3 @@ test("an invalid part fails with its path for each user who is shown it, and for
     assert.match(String(room.errors[0].cause), message);
   }
 });
-
-for (const seed of [1, 2, 3, 4]) {
-  test(`every client's patched view equals its computed view, seed ${seed}`, async () => {
-    const random = seeded(seed), below = (limit) => Math.floor(random() * limit), pick = (list) => list[below(list.length)];
-    const newItem = () => ({ owner: below(3), hits: below(3), text: pick(["", 'é"\n', "x".repeat(2000)]), tags: listOf(pick([0, 2, 20]), () => below(3)) });
-    const changes = [
-      (list) => list.push(newItem()), (list) => list.unshift(newItem()), (list) => list.shift(), (list) => list.splice(below(list.length), 1),
-      (list) => list.push(...list.splice(below(list.length), 2)), (list) => list.reverse(), (list) => list.forEach((item) => item.tags = item.tags.map((tag) => tag + 1)),
-      (list) => [3, 9, 15].forEach((at) => list.splice(at, 1)), (list) => [2, 8, 14].forEach((at) => list.splice(at, 0, newItem())),
-      (list) => list.length && pick(list).hits++, (list) => list.length && pick(list).tags.push(9), (list) => list.length && delete pick(list).text,
-      (_, state) => state.teams.reverse(), (_, state) => state.round++, (_, state) => state.layout = below(layouts.length),
-    ];
-    const layouts = [
-      (state) => state,
-      ({ teams }, seat) => teams[seat() % 3],
-      ({ teams }, seat) => ({ own: teams[seat() % 3], next: teams[(seat() + 1) % 3], absent: undefined }),
-      ({ teams, round }, seat) => ({ own: teams[(seat() + round) % 3], next: seat() % 2 ? teams[0] : null, all: [{ teams }] }),
-      ({ teams }, seat) => Object.freeze({ own: teams[0].filter(({ owner }) => owner === seat() % 3), next: teams[1], seat: seat() }),
-      ({ teams }, seat) => ({ own: teams[1].map((item) => ({ ...item, isOwn: item.owner === seat() })), next: [...teams[2]] }),
-    ];
-    const show = (state, seat) => layouts[state.layout](state, seat), seatOf = (user) => Number(user.slice(4));
-    const room = open(class extends Room {
-      state = { layout: 2, round: 0, teams: listOf(3, () => listOf(20, newItem)) };
-      view() { return show(this.state, () => seatOf(this.user)); }
-    });
-
-    await room.join(...usersOf(6));
-    for (let step = 0; step < 200; step++) {
-      if (step % 40 === 39) await room.join(`user${below(9)}`);
-      await room.change(({ state }) => listOf(1 + below(3)).forEach(() => pick(changes)(pick(state.teams), state)));
-      for (const { user, view } of room.sessions) assert.deepEqual(view, viaJSON(show(room.state, () => seatOf(user))), `${user} at step ${step}`);
-    }
-    assert.deepEqual(room.errors, []);
-  });
-}
