@@ -28,7 +28,9 @@ const counter = {
   save: (room) => String(room.data),
 };
 
-test("a response leaves after its commit, which waiting requests share, and a GET writes nothing", async () => {
+test("a response leaves after its commit, which waiting requests share, and a GET writes nothing", async (t) => {
+  const now = performance.now();
+  t.mock.method(performance, "now", () => now); // on a busy machine, handlers would seem slow, and the last request would miss the commit
   const files = new Map(), bucket = memoryBucket(files), { create } = bucket, { ask, send } = startRequests(counter, bucket);
   await ask("GET", "/");
   const commits = [];
