@@ -14,8 +14,9 @@ TEST_PACKAGES  = $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/
 packages: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## build the packages, and install them as docs/operations/install.md says (needs root)
 	@$(REAL_TIME) $(TEST_PACKAGES) -skip $(DEPLOYMENTS)
 
+# On two cores these take 15 minutes, and longer next to another suite.
 deployments: host-release $(JS_TOOLS) test/packages/node_modules/.package-lock.json ## deploy the starters and the agent from the packages (needs root)
-	@$(REAL_TIME) $(TEST_PACKAGES) -run $(DEPLOYMENTS)
+	@$(REAL_TIME) $(TEST_PACKAGES) -timeout 40m -run $(DEPLOYMENTS)
 
 # Each long deployment is a target with its test's name. They mostly wait, so the gate runs three at a time. Some tests limit how
 # long players wait, so no other deployment runs alongside them.
