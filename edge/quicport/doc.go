@@ -4,7 +4,7 @@
 //
 // The port rejects unknown protocols, slow handshakes and handshakes in excess of Config.MaxHalfOpen. A handshake counts as
 // unfinished until the client opens its first stream. Under load, the port validates client addresses with Retry packets.
-// 0-RTT is disabled, because early data can be replayed.
+// 0-RTT is disabled, because early data can be replayed. Handlers start during the TLS handshake, but receive nothing until it is complete.
 //
 // A client may open four bidirectional and four unidirectional streams. The native protocol uses only the first
 // bidirectional stream.

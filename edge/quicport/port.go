@@ -43,7 +43,7 @@ type Config struct {
 	// Node is the name of this node. It is mixed into the stateless reset key, so that nodes cannot reset each other's
 	// connections.
 	Node string
-	// Handshake is the timeout for the TLS handshake. The client then has the same amount of time to open its first stream.
+	// Handshake is how long a client has to complete the TLS handshake and open its first stream.
 	Handshake time.Duration
 	// MaxHalfOpen is the maximum number of unfinished handshakes. One address is limited to a third of that number, and one
 	// network to half.
@@ -79,6 +79,9 @@ type Deps struct {
 
 // Handler serves a connection of a non-native protocol until the connection ends. It must call [CompleteHandshake] once the
 // client has opened a stream.
+//
+// A Handler starts before the TLS handshake is complete, so that it can speak first. Until a stream arrives, the client's address may be
+// forged, and only the protocol is known of the TLS state.
 type Handler = func(ctx context.Context, c *quic.Conn)
 
 // Port accepts QUIC connections from UDP sockets.
@@ -142,7 +145,8 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
 	defer func() { _ = transport.Close() }()
-	listener, err := transport.Listen(p.tls, p.quic)
+	// Accepting early sends HTTP/3's SETTINGS with the handshake, which saves WebTransport a round trip. It does not enable 0-RTT.
+	listener, err := transport.ListenEarly(p.tls, p.quic)
 	if err != nil {
 		return fmt.Errorf("listen for QUIC: %w", err)
 	}
@@ -179,6 +183,7 @@ func (p *Port) serveConn(ctx context.Context, conn *quic.Conn) {
 
 	if other := p.deps.Handlers[conn.ConnectionState().TLS.NegotiatedProtocol]; other != nil {
 		other(ctx, conn)
+		_ = conn.CloseWithError(codeDone, "") // a connection that the handler has rejected must not outlast its handshake slot
 		return
 	}
 	if stream, err := conn.AcceptStream(ctx); err == nil && CompleteHandshake(conn) {
