@@ -139,7 +139,8 @@ func (p *Proposer) commitEnd(ctx context.Context, id wire.BackendID, cmd placeme
 
 // SetDraining stops or resumes placing new rooms on a backend. It returns placement.ErrStale if the backend is gone.
 func (p *Proposer) SetDraining(ctx context.Context, id wire.BackendID, draining bool) error {
-	return wrapf(outcomeError(p.commit(ctx, &placement.Drain{Backend: id, Draining: draining})), "drain backend %d", id)
+	// Use commitOnce, because a retry could undo the opposite change.
+	return wrapf(outcomeError(p.commitOnce(ctx, &placement.Drain{Backend: id, Draining: draining})), "drain backend %d", id)
 }
 
 // AdoptStore proposes that the table record the store ID of the given backend as the ID of the app's store. It returns placement.ErrStale

@@ -10,9 +10,9 @@
 // The Proposer batches concurrent proposals and sends them to the leader (proposer.go). The leader chooses backends for new
 // rooms and commits each batch (commit.go). The call returns after the local table has applied the change.
 //
-// The Proposer retries until a leader responds, so every proposal must be safe to repeat. A retried create uses the same
-// room ID, and a command that changes a row checks the row's epoch. Other commands carry a request counter where needed, so
-// that the table can detect duplicates (once.go).
+// The Proposer retries until a leader responds, and abandons a call as soon as another node leads, so every proposal must be
+// safe to repeat. A retried create uses the same room ID, and a command that changes a row checks the row's epoch. Other
+// commands carry a request counter where needed, so that the table can detect duplicates (once.go).
 //
 // # Joining
 //

@@ -16,6 +16,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/internal/base/backoff"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 )
 
 const (
@@ -26,6 +27,8 @@ const (
 	maxJoinPeers     = 8                // maximum number of randomly chosen peers to call per round
 	electionGrace    = 5 * time.Second  // how long a new node waits for a leader before it warns
 	maxProbeInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
+
+	leaderPollInterval = 500 * time.Millisecond
 )
 
 // joiner sends rounds of join calls until the leader grants a lease. It runs at every start, even on an existing member.
@@ -147,12 +150,11 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 	defer cancel()
 
 	leader, _ := n.Leader()
-	watcher.Go(func() {
-		n.waitForOtherLeader(ctx, leader)
-		cancel()
-	})
+	ctx, stop := n.roster.untilOtherLeader(ctx, leader)
+	defer stop()
 
 	var (
+		watch   sync.Once
 		called  sync.Map
 		call    func(addr string)
 		mu      sync.Mutex
@@ -169,6 +171,9 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 			case r.failed():
 			case r.resp.Final:
 				cancel()
+			case n.state.get().Server == "" && r.resp.Cluster.exists() && errors.Is(r.err, ErrNoLeader):
+				watch.Do(func() { watcher.Go(func() { n.pollForOtherLeader(ctx, r); cancel() }) })
+				fallthrough
 			default:
 				call(r.resp.LeaderAddr)
 			}
@@ -191,13 +196,14 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 	return results
 }
 
-func (n *Node) waitForOtherLeader(ctx context.Context, previous string) {
-	for ctx.Err() == nil {
-		changed := n.roster.leaderChanged()
-		if leader, ok := n.Leader(); ok && leader != previous {
+// pollForOtherLeader probes the follower that has sent redirect until it knows another leader or leads itself, or ctx ends. A node
+// without a replica has no other way to learn of an election.
+func (n *Node) pollForOtherLeader(ctx context.Context, redirect joinResult) {
+	for chans.Sleep(ctx, leaderPollInterval) {
+		r := n.callJoin(ctx, redirect.addr, "", true)
+		if r.err == nil || !r.failed() && r.resp.LeaderAddr != "" && r.resp.LeaderAddr != redirect.resp.LeaderAddr {
 			return
 		}
-		waitForChange(ctx, changed, checkInterval)
 	}
 }
 

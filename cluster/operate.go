@@ -112,8 +112,8 @@ func (n *Node) Revoke(ctx context.Context, node string) error {
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeRevoke, Node: node}), "revoke node %q", node)
 }
 
-// requestRemoval asks the leader, which may be this node, to remove or revoke a node, and retries while there is no leader. A node that is
-// removing itself also retries if the outcome is unknown.
+// requestRemoval asks the leader, which may be this node, to remove or revoke a node, and retries while there is no leader or the
+// leader changes. A node that is removing itself also retries after any other unknown outcome.
 func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error) {
 	self := req.Mode == removeLeave
 	interrupted := n.retry(ctx, func() (done bool) {
@@ -125,7 +125,7 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 		default:
 			_, err = callLeader(ctx, n.roster, methodRemove, req)
 		}
-		again := errors.Is(err, ErrNoLeader) || self && errors.Is(err, rpc.ErrUnknown)
+		again := errors.Is(err, ErrNoLeader) || errors.Is(err, errLeaderChanged) || self && errors.Is(err, rpc.ErrUnknown)
 		return !again
 	})
 

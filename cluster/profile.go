@@ -53,7 +53,7 @@ func (p Profile) NeedsRestart() bool {
 // Set commits a new profile for the cluster, and waits until the local table has it. A change from multi-region to one-region also waits
 // until the longer leases have run out. Set fails if the previous change of the leases is not finished.
 func (p Profile) Set(ctx context.Context, profile uint8) error {
-	err := outcomeError(p.proposer.commit(ctx, &placement.SetProfile{Profile: profile}))
+	err := outcomeError(p.proposer.commitOnce(ctx, &placement.SetProfile{Profile: profile}))
 	if errors.Is(err, placement.ErrStale) {
 		err = errors.New("the last change of the leases is not finished; retry in 15 seconds")
 	}

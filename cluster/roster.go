@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -134,30 +135,61 @@ func (r *roster) possibleLeaders() []string {
 	})
 }
 
+// errLeaderChanged is the error of a call that was abandoned because another node leads. The call may have taken effect.
+var errLeaderChanged = fmt.Errorf("%w: another node has become the leader", rpc.ErrUnknown)
+
+// untilOtherLeader returns a context that ends with the cause errLeaderChanged once any node but the given one is known to lead. It
+// stays open while no leader is known, because the same node may return and respond.
+func (r *roster) untilOtherLeader(ctx context.Context, node string) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for ctx.Err() == nil {
+			changed := r.leaderChanged()
+			if leader, ok := r.leader(); ok && leader != node {
+				cancel(errLeaderChanged)
+			}
+			chans.Wait(ctx, changed)
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
 // callLeader sends an RPC to the leader and returns the response. It returns ErrNoLeader if no leader is known, this node is the leader, or
-// the call was not sent. After ErrNoLeader, the RPC has had no effect.
+// the call was not sent. After ErrNoLeader, the RPC has had no effect. It returns errLeaderChanged as soon as another node leads.
 func callLeader[Req, Resp any](ctx context.Context, r *roster, method rpc.Method[Req, Resp], req Req) (resp Resp, err error) {
 	node, addr, ok := r.leaderAddr()
 	if !ok || node == r.self {
 		return resp, ErrNoLeader
 	}
+
+	ctx, cancel := r.untilOtherLeader(ctx, node)
+	defer cancel()
 	resp, err = method.Call(ctx, r.client, addr, node, req)
-	if errors.Is(err, rpc.ErrNotSent) && !errors.Is(err, rpc.ErrUnknown) {
+	switch isUnknown := errors.Is(err, rpc.ErrUnknown); {
+	case isUnknown && errors.Is(context.Cause(ctx), errLeaderChanged):
+		err = errLeaderChanged
+	case !isUnknown && errors.Is(err, rpc.ErrNotSent):
 		err = fmt.Errorf("%w: %w", ErrNoLeader, err)
 	}
 	return resp, err
 }
 
 // callLeaderOrPeers sends an RPC to the leader. If the leader is unknown or unreachable, it calls the voters and a few other peers in turn,
-// each for up to renewTimeout, until one succeeds or returns ErrLeaseOver. If none does, it returns ErrNoLeader. A removed replica receives
-// no more entries, so it cannot learn the current leader or the voters from Raft.
+// each for up to renewTimeout, until one succeeds or returns ErrLeaseOver. If none does before a new leader is known, it returns
+// ErrNoLeader. A removed replica receives no more entries, so it cannot learn the current leader or the voters from Raft.
 func callLeaderOrPeers[Req, Resp any](ctx context.Context, r *roster, method rpc.Method[Req, Resp], req Req) (Resp, error) {
+	leader, _ := r.leader()
 	resp, err := callLeader(ctx, r, method, req)
 	if !errors.Is(err, ErrNoLeader) {
 		return resp, err
 	}
 
+	ctx, cancel := r.untilOtherLeader(ctx, leader)
+	defer cancel()
 	for _, addr := range r.possibleLeaders() {
+		if ctx.Err() != nil {
+			break
+		}
 		ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 		resp, err := method.Call(ctx, r.client, addr, "", req)
 		cancel()
