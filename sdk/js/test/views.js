@@ -25,7 +25,7 @@ export function open(Class) {
         const { view = session.view, patches = [], events = [] } = JSON.parse(data);
         session.sent.push(data);
         session.events.push(...events);
-        session.view = patches.reduce((value, patch) => apply(value, patch), view);
+        session.view = apply(view, patches);
       },
     };
     return session;

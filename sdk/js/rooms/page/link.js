@@ -222,7 +222,7 @@ export class Link {
   #show(view, patches) {
     let { state } = this.snapshot;
     if (this.#isOutdated) this.#join?.reject(new Refusal("outdated"));
-    else state = patches.reduce((value, patch) => apply(value, patch), view === undefined ? state : view);
+    else state = apply(view === undefined ? state : view, patches);
     if (state !== undefined) this.#join?.resolve(state);
     this.#update({ state });
   }

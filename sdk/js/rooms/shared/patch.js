@@ -91,7 +91,7 @@ function realign(a, b, path, output) {
     const shift = findShift(a, b, at) ?? (splices || misses ? undefined : findDropped(a, b));
     if (shift) {
       output.patches.push([path, ...shift]);
-      a = apply(a, [[], ...shift]);
+      a = apply(a, [[[], ...shift]]);
       splices++;
     } else {
       misses++;
@@ -127,17 +127,22 @@ function findDropped(a, b) {
 }
 
 /**
- * Returns a copy with a patch applied. It shares all unchanged parts, so that React can skip them.
- * @param {any} value @param {Patch} patch @param {number} [depth] how much of the path leads to `value`
- * @returns {any}
+ * Returns a copy with patches applied. It shares all unchanged parts, so that React can skip them, and copies each changed one only once.
+ * @param {unknown} root @param {Patch[]} patches @returns {any}
  */
-export function apply(value, patch, depth = 0) {
-  const [path] = patch;
-  if (depth === path.length) return patch.length === 4 ? value.slice(0, patch[1]).concat(patch[3], value.slice(patch[1] + patch[2])) : patch[1];
-
-  const key = path[depth], part = apply(value[key], patch, depth + 1);
-  const copy = Array.isArray(value) ? [...value] : { ...value };
-  if (part === undefined) delete copy[key];
-  else copy[key] = part;
-  return copy;
+export function apply(root, patches) {
+  const copies = new Set();
+  for (const [path, first, count, items] of /** @type {any[]} */ (patches)) {
+    /** @param {any} value @param {number} depth how much of the path leads to `value` @returns {unknown} */
+    const patch = (value, depth) => {
+      if (depth === path.length) return items ? value.slice(0, first).concat(items, value.slice(first + count)) : first;
+      if (!copies.has(value)) copies.add(value = Array.isArray(value) ? [...value] : { ...value });
+      const key = path[depth];
+      value[key] = patch(value[key], depth + 1);
+      if (value[key] === undefined) delete value[key];
+      return value;
+    };
+    root = patch(root, 0);
+  }
+  return root;
 }

@@ -27,7 +27,7 @@ test("patches turn any value into any other, and leave the first as it is", () =
   };
   for (let i = 0; i < 3000; i++) {
     const before = anyValue(3), after = edit(before), onPage = viaJSON(before);
-    const patched = viaJSON(diff(before, after)).reduce((value, patch) => apply(value, patch), onPage);
+    const patched = apply(onPage, viaJSON(diff(before, after)));
     assert.deepEqual([patched, onPage], [viaJSON(after), viaJSON(before)]);
   }
 });
@@ -46,7 +46,7 @@ test("moving an item of a large list is a small patch", () => {
   const swapped = items.with(10, items[900]).with(900, items[10]);
   for (const after of [move(10, 999), move(999, 0), move(10, 500), move(500, 10), [{ id: -1 }, ...items.slice(0, -1)], swapped]) {
     const patches = diff(items, after);
-    assert.deepEqual([patches.reduce((value, patch) => apply(value, patch), items), patches.length], [after, 2]);
+    assert.deepEqual([apply(items, patches), patches.length], [after, 2]);
     assert(JSON.stringify(patches).length < 100);
   }
 });
@@ -56,7 +56,7 @@ test("removing or inserting distant items is one patch each, also after an edite
   const filtered = items.filter(({ id }) => id % 100 !== 50).with(3, { id: -1 });
   for (const [before, after] of [[items, filtered], [filtered, items]]) {
     const patches = diff(before, after);
-    assert.deepEqual([patches.reduce((value, patch) => apply(value, patch), before), patches.length], [after, 11]);
+    assert.deepEqual([apply(before, patches), patches.length], [after, 11]);
   }
 });
 
@@ -69,8 +69,26 @@ test("swapping distant cells leaves those between them alone", () => {
 });
 
 test("a patch shares what it does not change", () => {
-  const before = { board: [[1], [2]], chat: [] }, after = apply(before, [["board", 1, 0], 3]);
+  const before = { board: [[1], [2]], chat: [] }, after = apply(before, [[["board", 1, 0], 3]]);
   assert.ok(after.chat === before.chat && after.board[0] === before.board[0]);
+});
+
+test("the patches of one message copy each container once, and change neither the old view nor each other", () => {
+  const listOf = (hits) => Array.from({ length: 100 }, (_, id) => ({ id, hits })), before = { list: listOf(0) };
+  const patches = [...diff(before, { list: listOf(1) }), [["new"], { a: 1 }], [["new", "a"], 2]];
+  const iterate = Array.prototype[Symbol.iterator];
+  let copies = 0, after;
+  try {
+    Reflect.set(Array.prototype, Symbol.iterator, function () {
+      if (this.length === 100) copies++;
+      return iterate.call(this);
+    });
+    after = apply(before, patches);
+  } finally {
+    Reflect.set(Array.prototype, Symbol.iterator, iterate);
+  }
+  assert.equal(copies, 1);
+  assert.deepEqual([before, after, patches.at(-2)[1]], [{ list: listOf(0) }, { list: listOf(1), new: { a: 2 } }, { a: 1 }]);
 });
 
 test("each value that JSON cannot hold fails with its path", () => {

@@ -14,8 +14,7 @@ export type Output = {
     intercept?: (before: unknown, after: unknown, path: Path) => unknown;
 };
 /**
- * Returns a copy with a patch applied. It shares all unchanged parts, so that React can skip them.
- * @param {any} value @param {Patch} patch @param {number} [depth] how much of the path leads to `value`
- * @returns {any}
+ * Returns a copy with patches applied. It shares all unchanged parts, so that React can skip them, and copies each changed one only once.
+ * @param {unknown} root @param {Patch[]} patches @returns {any}
  */
-export declare function apply(value: any, patch: Patch, depth?: number): any;
+export declare function apply(root: unknown, patches: Patch[]): any;
