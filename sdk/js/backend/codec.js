@@ -39,9 +39,6 @@ export const OPEN = 1, ACCEPT = 8, CREDIT = 9, BROADCAST = 10, NEW_ROOM = 11, RO
 
 export const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
 
-/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152). */
-export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 32, 1, 17);
-
 /** The largest payload of a frame. */
 export const FRAGMENT = 32768;
 
@@ -62,6 +59,10 @@ const layouts = {
   15: "re", 16: "re", 20: "p", 21: "p", 22: "p", 28: "c", 29: "re", 30: "resiu", 31: "cqi", 32: "p", // tunnels only
   33: "reizp", 34: "reskizu", 35: "cz", 36: "cq", 37: "iz", 38: "rezp", 39: "z", 40: "qrep", 41: "p", 42: "qizp", // tunnels only
 };
+
+// Bundlers inline only the constants above this call.
+/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152). */
+export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 32, 1, 17);
 
 /** @param {number} type @param {number} flags */
 function layout(type, flags) {

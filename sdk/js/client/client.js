@@ -117,8 +117,9 @@ export class Room {
   #unread = [];
   #unreadBytes = 0;
   #arrived = () => {}; // wakes the reader
-  /** Settles `ready`. @type {{ resolve(): void, reject(error: Error): void } | undefined} */
-  #settle;
+  #resolveReady = () => {};
+  /** @type {(error: Error) => void} */
+  #rejectReady = () => {};
   #closed = () => {};
   /** @type {Promise<void>} */
   #done = new Promise((resolve) => this.#closed = resolve);
@@ -132,7 +133,7 @@ export class Room {
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
     this.#options = { ...options, app: options.app.toLowerCase(), nodes, WebSocket };
     this.#keep = options.keep ?? 4 << 20;
-    this.ready = new Promise((resolve, reject) => this.#settle = { resolve, reject });
+    this.ready = new Promise((resolve, reject) => (this.#resolveReady = resolve, this.#rejectReady = reject));
     this.ready.catch(() => {}); // the status event also reports the error
     for (const event of EVENTS) globalThis.addEventListener?.(event, this.#retryNow);
     if (!options.stayAtNode) this.#seekNearer = seeker(options.nodes, (node) => this.#moveTo(node));
@@ -492,7 +493,7 @@ export class Room {
     this.node = node;
     this.transport = connection.transport;
     this.id = id;
-    this.#settle?.resolve();
+    this.#resolveReady();
     this.#set("connected");
     this.#setWaiting(0); // the new node reports a wait that continues
     if (moved && !this.#end) this.#emit("moved", { node, transport: this.transport });
@@ -568,7 +569,7 @@ export class Room {
     clearTimeout(this.#closeTimer);
     this.#leaving.abort();
     for (const event of EVENTS) globalThis.removeEventListener?.(event, this.#retryNow);
-    this.#settle?.reject(new RoomError(why));
+    this.#rejectReady(new RoomError(why));
     this.#abandon();
     this.#set("closed", why);
     this.#wake();

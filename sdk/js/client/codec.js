@@ -39,9 +39,6 @@ export const OPEN = 1, ACCEPT = 8, CREDIT = 9, BROADCAST = 10, NEW_ROOM = 11, RO
 
 export const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
 
-/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152). */
-export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 32, 1, 17);
-
 /** The largest payload of a frame. */
 export const FRAGMENT = 32768;
 
@@ -58,6 +55,10 @@ const fields = {
 const layouts = {
   2: "cqp", 3: "cqkp", 4: "cq", 5: "cq", 17: "qiz", 18: "qz", 19: "kp", 23: "asxymtvp", 24: "rxd", 25: "cqi", 26: "zp", 27: "cqi",
 };
+
+// Bundlers inline only the constants above this call.
+/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152). */
+export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 32, 1, 17);
 
 /** @param {number} type @param {number} flags */
 function layout(type, flags) {

@@ -186,11 +186,11 @@ export class Connection {
   #handleFrame(frame) {
     const { type, flags, payload, seq } = frame;
     if (type === HEARTBEAT) this.send({ type: HEARTBEAT_ACK, seq: Math.min(seq, this.ackLimit) });
-    if (type === HEARTBEAT_ACK && seq) {
-      if (frame.size === MOVABLE) this.#confirmed = seq;
-      return this.#wake();
-    }
     if (type === HEARTBEAT_ACK) {
+      if (seq) {
+        if (frame.size === MOVABLE) this.#confirmed = seq;
+        return this.#wake();
+      }
       if (this.#pingSent) this.rtt = Date.now() - this.#pingSent;
       if (this.rtt >= 0) this.leastRTT = Math.min(this.leastRTT, this.rtt); // unless the clock was set back
       this.#pingSent = 0;

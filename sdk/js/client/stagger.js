@@ -26,8 +26,7 @@ export function staggered(nodes, attempt, discard) {
         clearTimeout(timer);
         resolve([result, nodes[i]]);
       }, (error) => {
-        pending--;
-        if (pending) return;
+        if (--pending) return;
         clearTimeout(timer);
         reject(error);
       });

@@ -57,10 +57,10 @@ export type Frame = {
 export declare const DATA = 2, CLOSE = 3, ACK = 4, REPEAT = 5, HEARTBEAT = 17, HEARTBEAT_ACK = 18, GO_AWAY = 19, CONNECT = 23, CONNECTED = 24, GAP = 25, TOKEN = 26, LOST = 27;
 export declare const OPEN = 1, ACCEPT = 8, CREDIT = 9, BROADCAST = 10, NEW_ROOM = 11, ROOM_ACCEPT = 12, ROOM_REFUSE = 13, ROOM_RELEASE = 14, ROOM_RELEASED = 15, NOT_OWNER = 16, REGISTER = 20, REGISTERED = 21, HOLD = 22;
 export declare const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
-/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152). */
-export declare const HELLO: Uint8Array;
 /** The largest payload of a frame. */
 export declare const FRAGMENT = 32768;
+/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152). */
+export declare const HELLO: Uint8Array;
 /**
  * Returns the bytes of a frame, as a view of a larger buffer.
  * @param {Frame & Record<string, any>} frame
