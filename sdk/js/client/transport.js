@@ -67,48 +67,70 @@ export async function openWebSocket(node, app, Socket, signal) {
 }
 
 let failures = 0, avoidUntil = 0, /** @type {Promise<any>} */ attempt = Promise.resolve();
+/** Whether the last attempt succeeded without a pinned certificate, so that the next node probably needs none either. */
+let isPublic = false;
 
 /**
- * Opens a WebTransport session, one attempt at a time. Returns undefined if the browser or the node lacks support, and for five
- * minutes after two failures.
+ * Opens a WebTransport session. Returns undefined if the browser or the node lacks support, and for five minutes after two failures.
+ * Attempts take turns, because browsers delay a handshake for each one that is pending or has failed.
  * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash] @param {number} [timeout] for the handshake
  * @returns {Promise<Pipe | undefined>}
  */
 export async function openWebTransport(node, app, signal, hash, timeout) {
   if (!globalThis.WebTransport || Date.now() < avoidUntil) return;
-  const answer = await fetch(node + "/webtransport.json", { signal: timeoutSignal(OPEN_TIME) }).catch(() => {});
-  if (!answer) return; // an unreachable node does not count as a WebTransport failure, and delays no other attempt
+  let /** @type {any} */ session;
+  const start = (url = node.replace(/^http:/, "https:")) => {
+    session?.close();
+    session = new WebTransport(url + "/connect/" + app, /** @type {any} */ ({
+      protocols: ["trunkline.v1"],
+      ...hash && { serverCertificateHashes: [{ algorithm: "sha-256", value: Uint8Array.from(atob(hash), (c) => c.charCodeAt(0)) }] },
+    }));
+    session.closed.catch(() => {});
+  };
+
+  // The request takes three round trips on a new connection, so one handshake after each success starts without waiting for it.
+  /** @type {Response | void | Promise<Response | void>} */
+  let answer = fetch(node + "/webtransport.json", { signal: timeoutSignal(OPEN_TIME) }).catch(() => {});
+  try {
+    if (isPublic) {
+      isPublic = false;
+      start();
+      answer = await Promise.race([answer, session.ready.then(() => new Response("{}"))]);
+    }
+  } catch {
+    session = undefined; // the node may have been down for a moment, so try again once it responds
+  }
+  answer = await answer;
+  if (!answer) return session?.close(); // an unreachable node does not count as a WebTransport failure, and delays no other attempt
+
   return attempt = attempt.then(async () => {
-    if (Date.now() < avoidUntil) return;
+    if (Date.now() < avoidUntil) return session?.close();
     try {
-      const pipe = await tryWebTransport(node, app, signal, answer, hash, timeout);
+      if (!answer.ok) throw new Error(); // the caller falls back to a WebSocket
+      const { url, certificateHash } = await answer.json();
+      hash ??= certificateHash;
+      if (url || !session) start(url); // a node that pins its certificate also names a URL
+      const pipe = await pipeOf(session, signal, timeout);
       failures = 0;
+      isPublic = !url;
       return pipe;
     } catch {
+      session?.close();
       if (!signal.aborted && ++failures > 1) failures = 0, avoidUntil = Date.now() + AVOID_TIME;
     }
   });
 }
 
 /**
- * Opens a session. `answer` holds the node's WebTransport URL and, in development, its certificate hash.
- * @param {string} node @param {string} app @param {AbortSignal} signal @param {Response} answer @param {string} [hash] @param {number} [timeout]
+ * Waits until a session is ready, and opens its stream.
+ * @param {WebTransport} session @param {AbortSignal} signal @param {number} [timeout]
  * @returns {Promise<Pipe>}
  */
-async function tryWebTransport(node, app, signal, answer, hash, timeout) {
-  if (!answer.ok) throw new Error(); // the caller falls back to a WebSocket
-  const json = await answer.json();
-  hash ??= json.certificateHash;
-  const session = new WebTransport((json.url ?? node.replace(/^http:/, "https:")) + "/connect/" + app, /** @type {any} */ ({
-    protocols: ["trunkline.v1"],
-    ...hash && { serverCertificateHashes: [{ algorithm: "sha-256", value: Uint8Array.from(atob(hash), (c) => c.charCodeAt(0)) }] },
-  }));
-  const closed = session.closed.catch(() => {});
-  const [{ readable }, stream, datagrams] = await open(session.ready.then(async () => {
-    const both = await session.createBidirectionalStream(), /** @type {any} */ out = session.datagrams;
-    // Safari has only `createWritable`, and older browsers have only `writable`.
-    return [both, both.writable.getWriter(), (out.createWritable?.() ?? out.writable).getWriter()];
-  }), session, signal, timeout);
+async function pipeOf(session, signal, timeout) {
+  const { readable, writable } = await open(session.ready.then(() => session.createBidirectionalStream()), session, signal, timeout);
+  const stream = writable.getWriter(), /** @type {any} */ duplex = session.datagrams;
+  // Safari has only `createWritable`, and older browsers have only `writable`.
+  const datagrams = (duplex.createWritable?.() ?? duplex.writable).getWriter();
   let waiting = 0;
   /** @type {Pipe} */
   const pipe = {
@@ -126,17 +148,14 @@ async function tryWebTransport(node, app, signal, answer, hash, timeout) {
     },
   };
   /** @param {ReadableStream<Uint8Array>} from @param {boolean} datagram */
-  const read = async (from, datagram) => {
-    const reader = from.getReader();
-    for (let next; !(next = await reader.read()).done;) pipe.onbytes(next.value, datagram);
-  };
-  read(session.datagrams.readable, true).catch(() => {});
-  read(readable, false).catch(() => {}).then(() => pipe.onend(1006, ""));
+  const read = (from, datagram) => from.pipeTo(new WritableStream({ write: (b) => pipe.onbytes(b, datagram) })).catch(() => {});
+  read(duplex.readable, true);
+  read(readable, false).then(() => pipe.onend(1006, ""));
   // A browser drops the session of a closed tab without a close code, or silently, so announce the end to the node.
   // Unlike Close, GoAway lets the page's other listeners send a final message.
   const leave = () => pipe.write(encode({ type: GO_AWAY, code: 1001 }));
   globalThis.addEventListener?.("pagehide", leave);
-  closed.then(() => {
+  session.closed.catch(() => {}).then(() => {
     globalThis.removeEventListener?.("pagehide", leave);
     pipe.onend(1006, "");
   });
