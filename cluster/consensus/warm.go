@@ -14,6 +14,11 @@ import (
 // connection in raft's pool. Between distant voters, the handshakes would otherwise take most of the time of an election or a transfer.
 func (r *Replica) keepVotersConnected(ctx context.Context) {
 	for tick := time.Tick(r.cfg.Timing.Ping); chans.Wait(ctx, tick); { // without an interval, there is no tick
+		// An election may be near. A ping would occupy the connection, and the pre-vote would have to dial another.
+		if r.cfg.Now().Sub(r.LastContact()) > r.cfg.Timing.Heartbeat/2 {
+			continue
+		}
+
 		var pings sync.WaitGroup
 		for _, s := range r.Servers() {
 			if s.Voter && s.ID != r.cfg.ID && r.isVoter(raft.ServerID(r.cfg.ID)) {
