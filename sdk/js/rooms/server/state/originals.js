@@ -9,14 +9,19 @@ import { forEachObject, shallowCopy } from "./shallow.js";
 
 /** Keeps the cost of a tick constant. A room with more originals notices a lost write later. */
 const CHECKS_PER_TICK = 16;
+/** The pause after a round of checks that has found nothing, unless an object is added. */
+const REST_TICKS = 20;
 
 /** Watches the originals of one real-time room, without keeping them in memory. */
 export class Originals {
   /** The place and content with which each was last added. @type {WeakMap<object, { keys: Keys, content: any, suspect?: string }>} */
   #added = new WeakMap();
-  /** In the order of their next checks. @type {Set<WeakRef<object>>} */
-  #queue = new Set();
-  #registry = new FinalizationRegistry((/** @type {WeakRef<object>} */ reference) => this.#queue.delete(reference));
+  /** @type {Set<WeakRef<object>>} */
+  #references = new Set();
+  #registry = new FinalizationRegistry((/** @type {WeakRef<object>} */ reference) => this.#references.delete(reference));
+  /** Those that the current round has yet to check. @type {WeakRef<object>[]} */
+  #round = [];
+  #restTicks = 0;
   #hasFound = false;
 
   /** @param {object} firstState the constructor's */
@@ -29,27 +34,30 @@ export class Originals {
     if (this.#hasFound || isConstant(object) || Object.isFrozen(object)) return;
     if (!this.#added.has(object)) {
       const reference = new WeakRef(object);
-      this.#queue.add(reference);
+      this.#references.add(reference);
       this.#registry.register(object, reference);
     }
     this.#added.set(object, { keys, content: shallowCopy(object) });
+    this.#restTicks = 0;
   }
 
   /** Checks the next few originals, and returns the path of the room's first lost write, once. Call it after each tick. @param {object} state */
   findLostWrite(state) {
-    let left = Math.min(this.#queue.size, CHECKS_PER_TICK);
-    for (const reference of this.#queue) {
-      if (!left--) break;
-      this.#queue.delete(reference);
+    if (!this.#round.length) {
+      if (this.#hasFound || this.#restTicks-- > 0) return undefined;
+      this.#round = [...this.#references];
+      this.#restTicks = REST_TICKS;
+    }
+
+    for (const reference of this.#round.splice(-CHECKS_PER_TICK)) {
       const object = reference.deref(), added = object && this.#added.get(object);
       if (!added) continue;
-      this.#queue.add(reference);
-
       const { keys, content, suspect } = added, key = added.suspect = lostKeyOf(object, content, state, keys);
-      // It must be lost twice, because the game may copy the value into the state in its next tick.
-      if (key === undefined || suspect === undefined) continue;
+      if (key === undefined) continue;
+      this.#restTicks = 0;
+      if (suspect === undefined) continue; // it must be lost twice, because the game may copy the value into the state in its next tick
       this.#hasFound = true;
-      this.#queue.clear();
+      this.#round = [];
       return formatPath([...keys, Array.isArray(object) ? Number(key) : key]);
     }
     return undefined;
@@ -65,8 +73,9 @@ export class Originals {
 
 /** Finds a primitive that has changed in an original, but not in its place in the state. @param {any} object @param {any} content @param {object} state @param {Keys} keys */
 function lostKeyOf(object, content, state, keys) {
-  for (const key of Array.isArray(content) ? content.keys() : Object.keys(content)) {
-    const old = content[key];
+  const names = Array.isArray(content) ? undefined : Object.keys(content), { length } = names ?? content;
+  for (let i = 0; i < length; i++) {
+    const key = names ? names[i] : i, old = content[key];
     if (object[key] !== old && old !== undefined && partAt(state, keys)?.[key] === old) return String(key);
   }
   return undefined;
