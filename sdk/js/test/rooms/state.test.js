@@ -36,6 +36,37 @@ test("an added object keeps its identity, and the state compares like plain data
   assert.deepEqual(room.state.list[1], { id: 2, bag: ["key"], x: 1 });
 });
 
+test("a few writes to a large map do not list its keys", async (t) => {
+  const room = loadAlone(class extends Room {
+    state = { users: Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`user${i}`, i])) };
+  });
+  const keys = t.mock.method(Object, "keys");
+  await room.run(({ state: { users } }) => {
+    users.ann = { score: users.user1++ };
+    delete users.user2;
+  });
+  keys.mock.restore();
+  assert.equal(keys.mock.calls.filter(({ result }) => result.length > 50).length, 0);
+  const { ann, user1, user2 } = room.state.users;
+  assert.deepEqual([ann, user1, user2], [{ score: 1 }, 2, undefined]);
+});
+
+test("a record's writes and deletions read as on a plain object, and keep its order of keys", async () => {
+  const steps = [
+    (map) => map.a = null, (map) => map.a = undefined, (map) => delete map.a, (map) => map.b = 2, (map) => map.c = 0, (map) => delete map.c,
+    (map) => map.constructor = 1, (map) => delete map.constructor, (map) => Object.keys(map),
+    (map) => ["a", "c", "constructor"].map((key) => [key in map, Object.hasOwn(map, key), String(map[key])]),
+  ];
+  const room = loadAlone(Game);
+  for (const script of steps.flatMap((a) => steps.flatMap((b) => steps.map((c) => [a, b, c])))) {
+    const plain = { a: 1, b: 2 }, play = (map) => JSON.stringify(script.map((step) => step(map)));
+    await room.run(({ state }) => void (state.units = { ...plain }));
+    const before = room.state, { value } = await room.run(({ state }) => play(state.units));
+    assert.deepEqual([value, JSON.stringify(room.state.units)], [play(plain), JSON.stringify(plain)], String(script));
+    assert.equal(room.state === before, JSON.stringify(plain) === '{"a":1,"b":2}', String(script));
+  }
+});
+
 test("an empty object keeps its identity too", async () => {
   await loadAlone(Game).run(({ state }) => {
     const hand = state.units.hand ??= [];

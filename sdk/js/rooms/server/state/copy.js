@@ -47,7 +47,7 @@ export function deepCopy(root, name, copies) {
   function copyObject(value, depth, draft) {
     if (draft && value instanceof Added) return copy(value.object, depth);
     const node = draft ? nodeOfSlot(value, draft) : nodeOf(value), owner = node?.draft ?? draft;
-    if (node?.children) node.ownContent();
+    if (node?.overlay) node.ownContent();
     const content = node ? node.content : value;
 
     if (Array.isArray(content)) return Array.from(content).map((item) => copy(item, depth + 1, owner));

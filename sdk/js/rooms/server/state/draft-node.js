@@ -8,6 +8,8 @@ import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
 /** @import { Place } from "./seal.js" */
 
 const NODE = Symbol("node");
+/** Stands for a deleted property in a node's overlay. */
+export const DELETED = Symbol("deleted");
 
 /** `console.log` bypasses a proxy's traps, but finds this function on its target. @this {object} */
 function show() {
@@ -42,8 +44,12 @@ export class DraftNode {
   depth;
   /** Where the Sealer has met the node. @type {Place | undefined} */
   place;
-  /** The nodes of the parts that were read while `content` is `base`, so that reading copies nothing. @type {Map<string | number, DraftNode> | undefined} */
-  children;
+  /**
+   * Spares a copy while `content` is `base`. It has the nodes of the parts that were read, and a record's writes, but never undefined.
+   * @type {Map<PropertyKey, unknown> | undefined}
+   */
+  overlay;
+  #overlayHasWrites = false;
   /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */
   isLocked = false;
   /** Whether items may have moved to other indexes without getting nodes. */
@@ -68,7 +74,7 @@ export class DraftNode {
 
   /** Whether the function has changed this level, as opposed to a part of it. */
   get isWritten() {
-    if (this.content === this.base) return false;
+    if (this.#wholeContent() === this.base) return false;
     const content = shallowCopy(this.content);
     forEachObject(content, (slot, key) => {
       if (slot instanceof DraftNode) content[key] = slot.base;
@@ -80,22 +86,25 @@ export class DraftNode {
   ownContent() {
     if (this.content !== this.base) return this.content;
     this.content = shallowCopy(this.base);
-    for (const [key, child] of this.children ?? []) this.content[key] = child;
-    this.children = undefined;
+    for (const [key, slot] of this.overlay ?? []) {
+      if (slot === DELETED) delete this.content[key];
+      else this.content[key] = slot;
+    }
+    this.overlay = undefined;
     return this.content;
   }
 
   /** Like `ownContent`, for a write. */
   writableContent() {
-    if (this.draft.hasEnded) this.draft.onLateWrite(this.path());
+    this.#checkWrite();
     return this.ownContent();
   }
 
   /** Returns what the function gets for a value of the content, and keeps a new node in its slot. @param {unknown} slot @param {string | number} key */
   read(slot, key) {
     if (typeof slot !== "object" || !slot || slot instanceof DraftNode || slot instanceof Added) return this.release(slot, key);
-    const node = this.children?.get(key) ?? this.#nodeFor(slot, key);
-    if (this.content === this.base) (this.children ??= new Map()).set(key, node);
+    const node = this.#nodeFor(slot, key);
+    if (this.content === this.base) (this.overlay ??= new Map()).set(key, node);
     else this.content[key] = node;
     return node.proxy;
   }
@@ -115,7 +124,7 @@ export class DraftNode {
     if (wasMissing) this.#missing = undefined;
     if (typeof value !== "object" || !value) return value;
 
-    const node = nodeOf(value), replaced = this.content[key];
+    const node = nodeOf(value), replaced = this.overlay?.get(key) ?? this.content[key];
     if (node?.draft === this.draft) return node;
     const path = this.#pathTo(key), object = this.draft.add(value, path, replaced instanceof Added ? replaced.object : undefined);
     if (wasMissing) this.draft.exposeAdded(path); // `(state.hand ??= []).push(card)` reads the object through the assignment
@@ -127,14 +136,14 @@ export class DraftNode {
     if (key === NODE) return this;
     if (key === "__proto__") return undefined;
     if (this.isLocked && Object.hasOwn(target, key)) return Reflect.get(target, key);
-    const value = Reflect.get(this.content, key, this.proxy);
+    const overlaid = this.#overlaid(key), value = overlaid === undefined ? Reflect.get(this.content, key, this.proxy) : overlaid;
     if (typeof value === "function") {
       if (typeof key === "string") this.draft.builtins.arm(this.#pathTo(key));
       return fasterMethods.get(value) ?? value;
     }
     if (typeof key === "symbol") return value;
     if (value === undefined || value === null) this.#missing = key;
-    return typeof value === "object" && Object.hasOwn(this.content, key) ? this.read(value, key) : value;
+    return typeof value === "object" && (overlaid || Object.hasOwn(this.content, key)) ? this.read(value, key) : value;
   }
 
   /** @param {any} target @param {string | symbol} key @param {unknown} value */
@@ -142,30 +151,34 @@ export class DraftNode {
     if (key === "__proto__") throw new TypeError(`${this.path()} ${FORBIDDEN_KEY}`);
     if (Array.isArray(target) && isName(key)) throw namedKeyError(this.path(), key);
     if (this.isLocked) target[key] = value;
-    this.writableContent()[key] = typeof key === "symbol" ? value : this.accept(value, key);
+    this.#checkWrite();
+    const slot = typeof key === "symbol" ? value : this.accept(value, key);
+    if (!this.#writeToOverlay(key, slot)) this.ownContent()[key] = slot;
     return true;
   }
 
   /** @param {unknown} _ @param {string | symbol} key */
   has(_, key) {
-    return key !== "__proto__" && key in this.content;
+    return key !== "__proto__" && (this.#overlaid(key) !== undefined || key in this.content);
   }
 
   /** @param {any} target @param {string | symbol} key */
   deleteProperty(target, key) {
     if (this.isLocked) delete target[key];
-    return Reflect.deleteProperty(this.writableContent(), key);
+    this.#checkWrite();
+    return this.#writeToOverlay(key, DELETED) || Reflect.deleteProperty(this.ownContent(), key);
   }
 
   ownKeys() {
-    return Reflect.ownKeys(this.content);
+    return Reflect.ownKeys(this.#wholeContent());
   }
 
   /** `Object.keys` calls this for each key, so an untouched part is reported as it is, frozen. @param {object} target @param {string | symbol} key */
   getOwnPropertyDescriptor(target, key) {
     if (this.isLocked) return Reflect.getOwnPropertyDescriptor(target, key);
-    if (!Object.hasOwn(this.content, key)) return undefined;
-    const slot = this.children?.get(String(key)) ?? this.content[key], isLength = key === "length" && Array.isArray(target);
+    const overlaid = this.#overlaid(key);
+    if (overlaid === undefined && !Object.hasOwn(this.content, key)) return undefined;
+    const slot = overlaid === undefined ? this.content[key] : overlaid, isLength = key === "length" && Array.isArray(target);
     const value = slot instanceof DraftNode || slot instanceof Added ? this.release(slot, String(key)) : slot;
     return { value, writable: true, enumerable: !isLength, configurable: !isLength };
   }
@@ -186,7 +199,7 @@ export class DraftNode {
   /** Libraries such as Immer freeze their results, which may contain parts of the state. @param {any} target */
   preventExtensions(target) {
     if (this.isLocked) return true;
-    for (const key of Reflect.ownKeys(this.content)) target[key] = this.get(target, key);
+    for (const key of this.ownKeys()) target[key] = this.get(target, key);
     Object.setPrototypeOf(target, this.getPrototypeOf());
     this.isLocked = true;
     return Reflect.preventExtensions(target);
@@ -195,6 +208,31 @@ export class DraftNode {
   /** The path at which the function first read this part. @returns {string} */
   path() {
     return this.#parent ? this.#parent.#pathTo(this.#key)() : "";
+  }
+
+  #checkWrite() {
+    if (this.draft.hasEnded) this.draft.onLateWrite(this.path());
+  }
+
+  /** Returns the content with all writes. */
+  #wholeContent() {
+    return this.#overlayHasWrites ? this.ownContent() : this.content;
+  }
+
+  /** Returns a key's value in the overlay, or undefined if `content` has the answer. @param {string | symbol} key */
+  #overlaid(key) {
+    const slot = this.overlay?.get(key);
+    if (slot !== DELETED) return slot;
+    this.ownContent(); // the key may be inherited, or return in another position
+    return undefined;
+  }
+
+  /** Reports whether the overlay could take the write. @param {string | symbol} key @param {unknown} slot */
+  #writeToOverlay(key, slot) {
+    this.#overlaid(key);
+    if (this.content !== this.base || Array.isArray(this.base) || typeof key === "symbol" || slot === undefined) return false;
+    (this.overlay ??= new Map()).set(key, slot);
+    return this.#overlayHasWrites = true;
   }
 
   /** An object that is in several places gets one node, so that they compare as equal. @param {object} base @param {string | number} key */

@@ -3,7 +3,7 @@
 import { MAX_DEPTH, checkJSON, isContainer, isPrimitive, step } from "../../shared/json.js";
 import { setAliased, withParts } from "./aliases.js";
 import { deepCopy } from "./copy.js";
-import { Added, DraftNode, nodeOf } from "./draft-node.js";
+import { Added, DELETED, DraftNode, nodeOf } from "./draft-node.js";
 import { findName, namedKeyError } from "./named-keys.js";
 import { Routes } from "./routes.js";
 import { forEachObject, isShallowEqual, shallowCopy } from "./shallow.js";
@@ -87,22 +87,27 @@ export class Sealer {
     if (node.place) return this.#sealAgain(node.place, place);
     node.place = place;
     if (this.#routes?.has(base)) this.#nodesOnRoutes.push(node);
-    const copy = content === base ? this.#withChildren(node, place) : this.#copy(content, place, node);
+    const copy = content === base ? this.#withOverlay(node, place) : this.#copy(content, place, node);
     const result = copy === base || content !== base && isShallowEqual(copy, base) ? base : Object.freeze(copy);
     if (place.depth > node.depth) checkDepth(result, place);
     if (result !== base) passTwin(base, result);
     return place.result = result;
   }
 
-  /** Returns the base of a node that has had no write, or a copy if a child has changed. @param {DraftNode} node @param {Place} place @returns {object} */
-  #withChildren({ base, children }, place) {
-    if (!children) return base;
+  /** Returns a node's base, or a copy if the overlay changes it. @param {DraftNode} node @param {Place} place @returns {object} */
+  #withOverlay({ base, overlay }, place) {
+    if (!overlay) return base;
     let copy = base;
-    for (const [name, child] of children) {
-      const key = Array.isArray(base) ? Number(name) : name, part = this.#sealNode(child, { parent: place, key, depth: place.depth + 1, result: undefined });
-      if (part === child.base) continue;
+    for (const [name, slot] of overlay) {
+      const key = Array.isArray(base) ? Number(name) : String(name);
+      let part = slot;
+      if (typeof slot === "object" && slot) part = this.#sealSlot(slot, { parent: place, key, depth: place.depth + 1, result: undefined });
+      else if (slot !== DELETED && !isPrimitive(slot)) checkJSON(slot, pathOf(place) + step(key));
+      if (part === DELETED ? !Object.hasOwn(base, key) : Object.is(part, base[key])) continue;
+
       if (copy === base) copy = shallowCopy(base);
-      copy[key] = part;
+      if (part === DELETED) delete copy[key];
+      else copy[key] = part;
     }
     return copy;
   }

@@ -1,5 +1,7 @@
 import type { Draft } from "./draft.js";
 import type { Place } from "./seal.js";
+/** Stands for a deleted property in a node's overlay. */
+export declare const DELETED: unique symbol;
 /** Returns the DraftNode behind a proxy, or undefined for any other object. @param {any} object @returns {DraftNode | undefined} */
 export declare function nodeOf(object: any): DraftNode | undefined;
 /** Marks an object that the function has assigned, as opposed to a part of the snapshot. */
@@ -24,8 +26,11 @@ export declare class DraftNode implements ProxyHandler<any> {
     depth: number;
     /** Where the Sealer has met the node. @type {Place | undefined} */
     place: Place | undefined;
-    /** The nodes of the parts that were read while `content` is `base`, so that reading copies nothing. @type {Map<string | number, DraftNode> | undefined} */
-    children: Map<string | number, DraftNode> | undefined;
+    /**
+     * Spares a copy while `content` is `base`. It has the nodes of the parts that were read, and a record's writes, but never undefined.
+     * @type {Map<PropertyKey, unknown> | undefined}
+     */
+    overlay: Map<PropertyKey, unknown> | undefined;
     /** Whether the function has frozen or sealed the proxy. Its target then has the properties, and enforces that. */
     isLocked: boolean;
     /** Whether items may have moved to other indexes without getting nodes. */
