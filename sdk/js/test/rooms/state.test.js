@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { produce } from "immer";
 import { Room, copy, refuse } from "../../rooms/server/rooms.js";
+import { DraftNode } from "../../rooms/server/state/draft-node.js";
 import { describeBuiltins, loadAlone } from "../typed.js";
 
 const EMPTY = [], CELLS = Array.from({ length: 2000 }, () => ({}));
@@ -65,6 +66,12 @@ test("a record's writes and deletions read as on a plain object, and keep its or
     assert.deepEqual([value, JSON.stringify(room.state.units)], [play(plain), JSON.stringify(plain)], String(script));
     assert.equal(room.state === before, JSON.stringify(plain) === '{"a":1,"b":2}', String(script));
   }
+});
+
+test("reduce bypasses the proxy's traps, and gets writable items", async (t) => {
+  const room = loadAlone(Game), has = t.mock.method(DraftNode.prototype, "has");
+  const { value } = await room.run(({ state }) => state.list.reduce((sum, item) => sum + item.id++, 10));
+  assert.deepEqual([value, room.state.list, has.mock.callCount()], [11, [{ id: 2 }], 0]);
 });
 
 test("an empty object keeps its identity too", async () => {

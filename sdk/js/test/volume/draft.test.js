@@ -47,6 +47,7 @@ const ON_ARRAYS = [
   (list) => list.forEach((each, i, same) => isObject(each) && !Array.isArray(each) && (each.n = same === list ? i : -1)),
   (list) => list.forEach((each, i) => isHeavy(each) && list.splice(i, 1)),
   (list) => list.reduce((sum, each) => sum + weight(each), 0),
+  (list, s) => [s.keep(list.reduceRight((best, each) => weight(each) > weight(best) ? each : best, 0)), list.length && list.reduce((first) => first)],
   (list) => [[...list.entries()], [...list.keys()], list.flat(), list.join().length, new Set(list).size],
   (list) => {
     for (const each of list) if (Array.isArray(each)) each.pop();

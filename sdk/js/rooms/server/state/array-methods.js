@@ -21,6 +21,15 @@ function select(node, native, [callback, self]) {
 }
 
 /** @type {Method} */
+function reduce(node, native, args) {
+  const [callback, first] = args;
+  if (args.length < 2 || typeof callback !== "function") return native.apply(node.proxy, args);
+  /** @param {unknown} result @param {unknown} slot @param {number} i */
+  const add = (result, slot, i) => callback(result, node.read(slot, i), i, node.proxy);
+  return native.call(node.ownContent(), add, first);
+}
+
+/** @type {Method} */
 const insert = (node, native, items) => {
   const content = node.writableContent(), start = native === Array.prototype.push ? content.length : 0;
   node.hasShifted ||= native === Array.prototype.unshift;
@@ -85,6 +94,7 @@ export function fasterMethodsOf(nodeOf, unmark) {
     filter: (node, _, args) => select(node, Array.prototype.forEach, args),
     find: (node, native, args) => select(node, native, args)[0],
     findLast: (node, native, args) => select(node, native, args)[0],
+    reduce, reduceRight: reduce,
     includes: search, indexOf: search, lastIndexOf: search,
     push: insert, unshift: insert, pop: remove, shift: remove, splice,
     values: (node) => new ItemIterator(node),
