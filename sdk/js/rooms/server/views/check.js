@@ -73,13 +73,16 @@ class ViewWalk {
 
   /** @param {unknown[]} array @param {any} old @param {number} depth */
   #visitItems(array, old, depth) {
-    const copies = this.#copies, items = copies ? [...array] : thaw(array), isOldImmutable = this.immutable.has(old);
+    const copies = this.#copies, isMutable = this.#size === MUTABLE;
+    if (copies && isMutable && hasSameItems(array, old)) return old; // the delta then skips it too
+    const items = copies ? [...array] : thaw(array), isOldImmutable = this.immutable.has(old);
     let oldItems = Array.isArray(old) ? old : NO_ITEMS;
     if (!copies) oldItems = thaw(oldItems);
 
     let offset = 0, searchFrom = 0, misses = 0;
     for (let i = 0; i < items.length; i++) {
       const item = items[i];
+      if (isMutable && (typeof item === "object" && item ? isSealed(item) : isPrimitive(item))) continue; // it needs no copy and no size
       if (isOldImmutable && item !== oldItems[i + offset] && typeof item === "object" && misses < MAX_MISSES) {
         const found = oldItems.indexOf(item, searchFrom); // `shift` and `filter` move the items that they keep
         if (found < 0) misses++;
@@ -120,6 +123,13 @@ class ViewWalk {
     }
     return copy ?? record;
   }
+}
+
+/** @param {unknown[]} array @param {unknown} old */
+function hasSameItems(array, old) {
+  if (!Array.isArray(old) || old.length !== array.length) return false;
+  for (let i = 0; i < array.length; i++) if (array[i] !== old[i]) return false;
+  return true;
 }
 
 /** Much faster than `Object.getOwnPropertyDescriptor`. @type {(this: object, key: string | number) => unknown} */
