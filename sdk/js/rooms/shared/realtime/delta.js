@@ -85,8 +85,10 @@ export class DeltaCodec {
   #writeRecord(writer, before, after) {
     const oldKeys = Object.keys(before), keys = Object.keys(after);
     if (keys.length > MAX_MASKED_FIELDS || keys.length !== oldKeys.length || !keys.every((key, i) => key === oldKeys[i])) {
-      const find = (/** @type {number} */ i, /** @type {number} */ from) => Object.hasOwn(before, keys[i]) ? oldKeys.indexOf(keys[i], from) : -1;
-      return this.#writeScript(writer, Object.values(before), Object.values(after), find, keys, undefined);
+      /** @param {number} i @param {number} from */
+      const find = (i, from) => oldKeys[from] === keys[i] ? from : Object.hasOwn(before, keys[i]) ? oldKeys.indexOf(keys[i], from) : -1;
+      // `Object.values` would sort the keys of a large record again.
+      return this.#writeScript(writer, oldKeys.map((key) => before[key]), keys.map((key) => after[key]), find, keys, undefined);
     }
 
     const start = writer.length, size = Math.ceil((keys.length + 1) / 7);
