@@ -8,7 +8,7 @@ import { build } from "esbuild";
 
 /** `root` has the layout of the repository, and `lobby` is a module that exports the rooms of a starter with a lobby. @typedef {{ root: string, lobby: string }} Source */
 
-const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+export const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 /** The starters no longer have a lobby, so every release runs the one from this commit and path. */
 const LOBBY_COMMIT = "f79c9cb4", STARTER = "cmd/trunkline/starter/templates/four-in-a-row/server";
 

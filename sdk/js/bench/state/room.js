@@ -1,9 +1,13 @@
 // Runs a typed room of any release without a node or a store. It uses only `handlersOf`, the backend's handlers and the wire protocol.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { Reader, Writer } from "../../rooms/shared/realtime/bytes.js";
+import { FRAME, readFrameHeader, writePacketHeader } from "../../rooms/shared/realtime/protocol.js";
 /** @import { Down } from "../../rooms/shared/protocol.js" */
 
 /** Encodes a room's content as the store would. @typedef {(content: unknown) => void} Encoder */
+
+const writer = new Writer();
 
 /** Stands in for a Session of @trunkline/backend, and for its client. */
 class FakeSession {
@@ -28,9 +32,18 @@ class FakeSession {
     return JSON.parse(String(this.#received));
   }
 
-  /** Returns the client's next message, which is a sync if it has no call. @param {string} [call] */
-  nextMessage(call) {
-    return Buffer.from(JSON.stringify({ page: "page", settled: this.#count, n: ++this.#count, call }));
+  /** Returns the client's next message, which is a sync if it has no call. @param {string} [call] @param {boolean} [frames] */
+  nextMessage(call, frames) {
+    return Buffer.from(JSON.stringify({ frames: frames ? 1 : undefined, page: "page", settled: this.#count, n: ++this.#count, call }));
+  }
+
+  /** Returns the packet that acknowledges the last message, which must be a frame. */
+  acknowledgement() {
+    if (this.#received[0] !== FRAME) throw new Error(`expected a frame, got ${this.#received}`);
+    const { stream, number } = readFrameHeader(new Reader(this.#received));
+    writer.length = 0;
+    writePacketHeader(writer, { stream, frame: number, first: 1, hasBase: false });
+    return Buffer.from(writer.bytes);
   }
 }
 
@@ -57,18 +70,24 @@ export class FakeRoom {
     handlers.load(this);
   }
 
-  /** @param {string} user */
-  async join(user) {
+  /** @param {string} user @param {boolean} [frames] whether the client asks for a real-time room's frames */
+  async join(user, frames) {
     const session = new FakeSession(user);
     this.sessions.push(session);
     await this.#handlers.join(this, session);
-    await this.#handlers.message(this, session, session.nextMessage());
+    await this.#handlers.message(this, session, session.nextMessage(undefined, frames));
     return session;
   }
 
   /** @param {FakeSession} session @param {string} name */
   call(session, name) {
     return this.#handlers.message(this, session, session.nextMessage(name));
+  }
+
+  /** Runs a tick, whose frames the clients acknowledge. */
+  async step() {
+    await this.tick();
+    for (const session of this.sessions) this.#handlers.message(this, session, session.acknowledgement());
   }
 
   /** Delivers a post. @param {string} method @param {unknown[]} args */

@@ -18,10 +18,10 @@ function cpuMillis() {
 }
 
 /** Returns a sampler of a step's CPU time, which includes garbage collection. @param {() => Promise<unknown>} step @returns {Sampler} */
-const timed = (step) => async () => {
+export const timed = (step, millis = SAMPLE_MS) => async () => {
   const start = cpuMillis();
   let count = 0;
-  while (cpuMillis() - start < SAMPLE_MS) {
+  while (cpuMillis() - start < millis) {
     for (const end = count + 1 + (count >> 3); count < end; count++) await step(); // batches keep the clock's cost out of short steps
   }
   return (cpuMillis() - start) / count;
@@ -64,6 +64,24 @@ const tick = (workload) => async (sdk) => {
   await room.tick();
   if (!String(await room.commit()).includes('{"id":20,"x":1,')) throw new Error("the tick did not run");
   return timed(() => room.tick().then(() => room.skipCommit()));
+};
+
+/** @param {Workload} workload @param {number} players @returns {Row["prepare"]} */
+const tickAndFrames = (workload, players) => async (sdk) => {
+  const room = sdk.openRealtime(workload);
+  for (let i = 0; i < players; i++) await room.join(String(i), true);
+  await room.commit();
+  return timed(() => room.step().then(nextTurn)); // a WeakRef is cheaper within one turn
+};
+
+/** All players call, and share a commit. @param {Workload} workload @param {number} players @returns {Row["prepare"]} */
+const callers = (workload, players) => async (sdk) => {
+  const { room } = await start(sdk, workload);
+  while (room.sessions.length < players) await room.join(`user${room.sessions.length}`);
+  return timed(async () => {
+    for (const session of room.sessions) await room.call(session, "change");
+    await room.commit();
+  });
 };
 
 /** Fills a lobby, in which one player after another then goes offline or comes back. @type {Row["prepare"]} */
@@ -134,6 +152,10 @@ export const ROWS = [
   { name: "alias", title: "one of 10,000 items in a second place", unit: "ms", prepare: callAndCommit(workloads.alias) },
   { name: "tick", title: "a tick that moves 500 entities and adds 20", unit: "ms", prepare: tick(workloads.shooter) },
   { name: "world", title: "a tick that moves 2,000 entities with nested parts", unit: "ms", prepare: tick(workloads.world) },
+  { name: "match", title: "a tick and its frames for 4 players", unit: "ms", prepare: tickAndFrames(workloads.match, 4) },
+  { name: "fog", title: "a tick and 50 views of 21 × 21 numbers", unit: "ms", prepare: tickAndFrames(workloads.fogOfNumbers, 50) },
+  { name: "fog-objects", title: "a tick and 50 views of 21 × 21 objects", unit: "ms", prepare: tickAndFrames(workloads.fogOfObjects, 50) },
+  { name: "callers", title: "100 players who each make a small move", unit: "ms", prepare: callers({ ...workloads.move, view: (state) => state }, 100) },
   { name: "lobby", title: `a change in the starter's lobby with ${PLAYERS} players`, unit: "ms", prepare: lobby },
   { name: "load", title: "load a 10 MB room and commit one call", unit: "ms", prepare: load },
   { name: "memory", title: "memory of that room", unit: "MB", prepare: memory },

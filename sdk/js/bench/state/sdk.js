@@ -25,7 +25,7 @@ export async function importSDK({ root, lobby }) {
       class Game extends Room {
         static incremental = true;
         state = workload.state();
-        view() { return workload.view?.(this.state); }
+        view() { return workload.view?.(this.state, this); }
         change = call(() => workload.change(this.state, changes++));
       }
       return load({ game: Game }, "game", saved);
@@ -36,6 +36,7 @@ export async function importSDK({ root, lobby }) {
       let changes = 0;
       class Game extends RealtimeRoom {
         state = workload.state();
+        view() { return workload.view?.(this.state, this); }
         tick() { workload.change(this.state, changes++); }
       }
       return load({ game: Game }, "game");

@@ -5,7 +5,7 @@
  * @typedef {object} Workload
  * @property {() => State} state
  * @property {(state: State, i: number) => void} change gets the number of earlier changes
- * @property {(state: State) => unknown} [view]
+ * @property {(state: State, room: { user: string }) => unknown} [view]
  */
 
 /** @template State @param {Workload<State>} definition @returns {Workload} */
@@ -134,6 +134,28 @@ export const world = workload({
     }
   },
 });
+
+export const match = workload({
+  state: () => ({ tick: 0, players: listOf(4, (id) => ({ id, x: 0, y: id, score: 0 })), coins: listOf(30, (id) => ({ id, x: id, y: id })) }),
+  view: (state) => state,
+  change(state, i) {
+    for (const player of state.players) player.x = i % 100;
+    state.tick++;
+  },
+});
+
+/** Each of 50 players sees the 21 × 21 tiles around them. @param {(x: number, y: number) => unknown} tile */
+const fog = (tile) => workload({
+  state: () => ({ map: listOf(100, (y) => listOf(100, (x) => tile(x, y))), players: listOf(50, (id) => ({ id, x: 0, y: id })) }),
+  view({ map, players }, { user }) {
+    const me = players[Number(user)];
+    return { me, tiles: map.slice(me.y, me.y + 21).map((row) => row.slice(me.x, me.x + 21)) };
+  },
+  change({ players }, i) {
+    for (const player of players) player.x = (i + player.id >> 3) % 79;
+  },
+});
+export const fogOfNumbers = fog((x, y) => x * y % 7), fogOfObjects = fog((x, y) => ({ terrain: x * y % 7, height: x }));
 
 /** Returns a small room whose objects have shapes of their own. @param {number} shape */
 export const shaped = (shape) => workload({
