@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -28,6 +29,7 @@ type contestLoad struct {
 	size          int
 	rate          float64
 	tls           bool
+	curves        []tls.CurveID
 }
 
 // lineup describes the servers of a contest: the programs that must be installed, and a function that returns the comparisons to run.
@@ -52,6 +54,11 @@ var contests = []contest{
 	{"game", "Game, 20 messages/s", cpuMetric, 0.8, false, contestLoad{conns: 500, rate: 20, size: 64}, echoLineup},
 	{"game-tls", "Game, 20 messages/s, TLS", cpuMetric, 0.7, false, contestLoad{conns: 500, rate: 20, size: 64, tls: true}, echoLineup},
 	{"echo-1k", "Echo of 1 KiB", cpuMetric, 1, false, contestLoad{conns: 1000, window: 8, size: 1024}, echoLineup},
+	{"request", "HTTP request to a room", cpuMetric, 2, false, contestLoad{conns: 100, window: 1, size: 64}, requestLineup},
+	{"static", "File of 4 KiB, HTTP/2", cpuMetric, 3, false, contestLoad{conns: 1, window: 32, size: 4096}, staticLineup},
+	{"join-tls", "Join with a TLS ticket", cpuMetric, 1.1, false, contestLoad{conns: 1000, tls: true, curves: browserCurves}, joinLineup},
+	// A node prefers a post-quantum key exchange, which nginx lacks before OpenSSL 3.5.
+	{"join-x25519", "The same, X25519 only", cpuMetric, 1.1, false, contestLoad{conns: 1000, tls: true, curves: []tls.CurveID{tls.X25519}}, joinLineup},
 	{"link", "Two nodes, under load", cpuMetric, 1.4, false, contestLoad{conns: 100, window: 8, size: 64}, linkLineup},
 	{"link-single", "Two nodes, one message", cpuMetric, noTarget, false, contestLoad{conns: 1, window: 1, size: 64}, linkLineup},
 	{"udp", "UDP datagrams", cpuMetric, noTarget, false, contestLoad{conns: 100, window: 8, size: 64}, datagramLineup},
@@ -76,6 +83,9 @@ var (
 	echoLineup      = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).echoEntries}
 	tickLineup      = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).tickEntries}
 	residentLineup  = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).residentEntries}
+	requestLineup   = lineup{[]string{"nginx"}, (*peersCommand).requestEntries}
+	staticLineup    = lineup{[]string{"nginx"}, (*peersCommand).staticEntries}
+	joinLineup      = lineup{[]string{"nginx"}, (*peersCommand).joinEntries}
 	broadcastLineup = lineup{[]string{natsServer.name}, (*peersCommand).broadcastEntries}
 	scriptLineup    = lineup{[]string{"node"}, (*peersCommand).scriptEntries}
 	linkLineup      = lineup{nil, (*peersCommand).linkEntries}
@@ -86,6 +96,7 @@ var (
 const (
 	nativeClients  = "native"
 	hathoraClients = "hathora"
+	httpClients    = "http"
 )
 
 // webSocket returns the WebSocket transport for native or Hathora clients, with TLS if the load asks for it. HAProxy and nginx are
@@ -124,6 +135,11 @@ func (c *peersCommand) idle(l contestLoad, wait time.Duration) *idleCommand {
 
 func (c *peersCommand) echoEntries(l contestLoad) []entry {
 	return c.webSocketEntries(l, backendCommand{}, c.echo(l), proxyRows(l.webSocket(hathoraClients), c.echo(l))...)
+}
+
+func (c *peersCommand) requestEntries(l contestLoad) []entry {
+	ours := c.appRow(1, requestTransport, backendCommand{}, c.echo(l))
+	return []entry{{clients: httpClients, ours: ours, peers: []*row{nginx.row(requestTransport, c.echo(l))}}}
 }
 
 func (c *peersCommand) residentEntries(l contestLoad) []entry {

@@ -77,6 +77,20 @@ func (l *workload) spawn(f func() error) {
 	})
 }
 
+// repeat calls f in a goroutine until the workload drains, and counts each call as a delivery.
+func (l *workload) repeat(f func() error) {
+	l.spawn(func() error {
+		for !l.draining.Load() {
+			l.expected.Add(1)
+			if err := f(); err != nil {
+				return err
+			}
+			l.received.Add(1)
+		}
+		return nil
+	})
+}
+
 func (l *workload) close() {
 	l.cancel(nil)
 	closeAll(l.conns)
@@ -192,7 +206,7 @@ func (l *workload) drain() (lost int64, err error) {
 		}
 		return nil
 	}
-	if l.conns[0].unreliable {
+	if len(l.conns) > 0 && l.conns[0].unreliable {
 		_ = retry(l.ctx, lossTimeout, check)
 		return lost, context.Cause(l.ctx)
 	}

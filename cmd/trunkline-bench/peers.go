@@ -36,7 +36,7 @@ type metric struct {
 }
 
 var (
-	cpuMetric    = &metric{cpuColumn, "CPU time per message", false}
+	cpuMetric    = &metric{cpuColumn, "CPU time per message, request or join", false}
 	rateMetric   = &metric{rateColumn, "Messages per second", true}
 	memoryMetric = &metric{perConnColumn, "Memory per client", false}
 )

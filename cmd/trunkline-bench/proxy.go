@@ -27,10 +27,11 @@ type program struct {
 	args   []string
 }
 
-// programConfig has the values for a configuration file's template: the listen and upstream addresses, and whether each uses TLS.
+// programConfig has the values for a configuration file's template.
 type programConfig struct {
-	Listen, Upstream string
+	Listen, Upstream string // without an upstream, nginx serves siteDir
 	TLS, UpstreamTLS bool
+	HTTP2            bool
 }
 
 // These are the names of the configuration file and the certificate file in a third-party server's working directory.
@@ -43,8 +44,10 @@ const (
 // a node and a Go client agree on: TLS 1.3, a P-256 certificate and AES-128-GCM.
 var proxies = []program{
 	{"haproxy", haproxyConfig, []string{"-db", "-q", "-f", configFile}},
-	{"nginx", nginxConfig, []string{"-p", ".", "-e", "stderr", "-c", configFile}},
+	nginx,
 }
+
+var nginx = program{"nginx", nginxConfig, []string{"-p", ".", "-e", "stderr", "-c", configFile}}
 
 // caddy describes how to configure and start Caddy, which is measured only with HTTP requests.
 var caddy = program{"caddy", caddyConfig, []string{"run", "--config", configFile}}
@@ -99,15 +102,16 @@ http {
     uwsgi_temp_path uwsgi;
     scgi_temp_path scgi;
     keepalive_requests 1000000000;
-    upstream echo { server {{.Upstream}}; keepalive 1000; keepalive_requests 1000000000; }
+    {{if .Upstream}}upstream echo { server {{.Upstream}}; keepalive 1000; keepalive_requests 1000000000; }{{end}}
     server {
-        listen {{.Listen}} reuseport{{if .TLS}} ssl{{end}};
+        listen {{.Listen}} reuseport{{if .TLS}} ssl{{end}}{{if .HTTP2}} http2{{end}};
         {{if .TLS}}
         ssl_certificate ` + certificateFile + `;
         ssl_certificate_key ` + certificateFile + `;
         ssl_protocols TLSv1.3;
         ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;
         {{end}}
+        {{if .Upstream}}
         location /room/ {
             proxy_pass http://echo;
             proxy_http_version 1.1;
@@ -123,29 +127,37 @@ http {
             proxy_read_timeout 1h;
             proxy_send_timeout 1h;
         }
+        {{else}}
+        root ` + siteDir + `;
+        sendfile on;
+        gzip_static on;
+        {{end}}
     }
 }
 `
 
-// proxyRows returns a row for each installed program in the lists proxies and more. Each program serves WebSocket or HTTP in front of
-// the baseline server.
+// proxyRows returns a row for each installed program in the lists proxies and more.
 func proxyRows(tr transport, measure measureFunc, more ...program) []*row {
 	var rows []*row
 	for _, p := range slices.Concat(proxies, more) {
-		if p.skipIfMissing() {
-			continue
+		if !p.skipIfMissing() {
+			rows = append(rows, p.row(tr, measure))
 		}
-		rows = append(rows, targetRow(p.name, measure, func(ctx context.Context, e *environment) (*target, error) {
-			plain := tr
-			plain.tls = false
-			upstream, err := e.startBaseline(ctx, plain, false)
-			if err != nil {
-				return nil, err
-			}
-			return p.start(ctx, e, tr, upstream.clientAddr)
-		}))
 	}
 	return rows
+}
+
+// row returns a row that measures the program in front of the baseline server.
+func (p program) row(tr transport, measure measureFunc) *row {
+	return targetRow(p.name, measure, func(ctx context.Context, e *environment) (*target, error) {
+		plain := tr
+		plain.tls = false
+		upstream, err := e.startBaseline(ctx, plain, false)
+		if err != nil {
+			return nil, err
+		}
+		return p.start(ctx, e, tr, upstream.clientAddr)
+	})
 }
 
 // skipIfMissing reports whether the program is not installed. In that case, it prints on stderr that the program is skipped.
@@ -181,7 +193,7 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 	ln.Close()
 
 	upstream, upstreamTLS := strings.CutPrefix(upstream, "https://")
-	s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls, upstreamTLS})
+	s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls, upstreamTLS, tr.http2})
 	if err != nil {
 		return nil, err
 	}

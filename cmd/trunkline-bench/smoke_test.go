@@ -35,6 +35,7 @@ func TestSmoke(t *testing.T) {
 	t.Run("crowd", func(t *testing.T) { smokeCrowd(t, binary) })
 	t.Run("peers", func(t *testing.T) { smokePeers(t, binary) })
 	t.Run("tick", func(t *testing.T) { smokeTick(t, binary) })
+	t.Run("nginx", func(t *testing.T) { smokeNginx(t, binary) })
 	t.Run("realtime", func(t *testing.T) { smokeRealtime(t, binary) })
 	t.Run("world", func(t *testing.T) { smokeWorld(t, binary) })
 	const brief = " --duration 20ms --warmup 0s"
@@ -113,6 +114,11 @@ func smokePeers(t *testing.T, binary string) {
 func smokeTick(t *testing.T, binary string) {
 	t.Parallel()
 	runPeers(t, binary, 2, 4, "--only=tick")
+}
+
+func smokeNginx(t *testing.T, binary string) {
+	t.Parallel()
+	runPeers(t, binary, 3, 6, "--only=request,static,join-tls", "--clients=native")
 }
 
 func runPeers(t *testing.T, binary string, wantVerdicts, wantRows int, flags ...string) {

@@ -29,6 +29,7 @@ type transport struct {
 	isHathora  bool // whether clients use the Hathora protocol
 	unreliable bool // whether messages are sent as datagrams; if so, dial must return a datagramConn
 	requests   bool // whether each message is an HTTP request
+	http2      bool // whether clients use HTTP/2
 	nats       bool // whether clients use the protocol of NATS
 }
 
