@@ -29,8 +29,10 @@ type stamp struct {
 	changed        int64 // ctime in Unix nanoseconds, which no program can set; if the system lacks it, it is 0, as are device and inode
 }
 
-func (s stamp) isSettled() bool {
-	return s.changed != 0 && time.Since(time.Unix(0, s.changed)) > clockStep
+func (s stamp) isSettled() bool { return s.wasSettledAt(time.Now()) }
+
+func (s stamp) wasSettledAt(t time.Time) bool {
+	return s.changed != 0 && t.Sub(time.Unix(0, s.changed)) > clockStep
 }
 
 // etags computes and caches the ETags of the served files. For files up to maxHashed, an ETag depends only on the content, so all nodes

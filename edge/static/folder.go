@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -103,11 +104,15 @@ func resolve(path string) string {
 
 // folder is the site's directory, opened as an os.Root for one request. It keeps referring to the same build, even if a link to the
 // directory is switched meanwhile.
-type folder struct{ root *os.Root }
+type folder struct {
+	root     *os.Root
+	openedAt time.Time
+}
 
 func openFolder(dir string) (folder, error) {
+	now := time.Now()
 	root, err := os.OpenRoot(dir)
-	return folder{root}, err
+	return folder{root, now}, err
 }
 
 func (d folder) close() { _ = d.root.Close() }

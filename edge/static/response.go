@@ -1,6 +1,8 @@
 package static
 
 import (
+	"bytes"
+	"io"
 	"maps"
 	"net/http"
 	"strings"
@@ -17,7 +19,7 @@ type response struct {
 
 // serveContent sends the bytes of a file under the given Content-Encoding, or the range or the status that the request's conditions ask
 // for. It ignores a request for several ranges of an encoded file, and sends the whole file instead.
-func (w *response) serveContent(r *http.Request, f *file, encoding string) {
+func (w *response) serveContent(r *http.Request, content io.ReadSeeker, encoding string) {
 	w.encoding = encoding
 	if encoding != "" && strings.Contains(r.Header.Get("Range"), ",") { // a multipart body cannot have the encoding of its parts
 		r = r.Clone(r.Context())
@@ -26,7 +28,17 @@ func (w *response) serveContent(r *http.Request, f *file, encoding string) {
 
 	// Send the file with a zero time, so that the response has no Last-Modified. Builds may fix their files' times, and a rollback brings
 	// earlier ones.
-	http.ServeContent(w, r, "", time.Time{}, f.content())
+	http.ServeContent(w, r, "", time.Time{}, content)
+}
+
+// ReadFrom writes a whole cached file without the buffer that http.ServeContent would allocate for it.
+func (w *response) ReadFrom(content io.Reader) (int64, error) {
+	if limited, ok := content.(*io.LimitedReader); ok {
+		if cached, ok := limited.R.(*bytes.Reader); ok && int64(cached.Len()) == limited.N {
+			content = cached
+		}
+	}
+	return io.Copy(w.ResponseWriter, content)
 }
 
 // WriteHeader counts the response's status and sends it. It forbids caching of an error, and adds the Content-Encoding of a compressed

@@ -1,7 +1,7 @@
 // Package static serves the files of a built web site from a folder (--static).
 //
-// It opens the folder anew for each request, so a new build needs no restart, and it keeps nothing in memory but ETags, verified encodings
-// and the rules of _headers.
+// Each request sees the folder as it is, so a new build needs no restart. ETags, verified encodings, the rules of _headers and the
+// responses for small files are cached, and used only while the files behind them are unchanged.
 //
 // No name leads outside the folder, to a hidden file, or to anything but a regular file. It never reads cookies or tokens, and
 // sets CORS headers only where the site asks for them.
@@ -17,15 +17,18 @@
 //	rules_file.go   rulesFile  the rules of the current build
 //	claims.go       claims     whether a file has the Content-Encoding that a rule gives it
 //	etags.go        etags      the ETag of each file's content
+//	cache.go        cache      the recent responses for small files
 //	response.go     response   counts a response, and completes its headers
 //
 // The package starts no goroutines. Its caller limits the time and the number of downloads.
 package static
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -39,6 +42,7 @@ type Config struct {
 	Dir string
 	// Match returns the unescaped path of a request within the site, or false if the request is for something else. The path is empty
 	// for a proxy's prefix without a slash. isShared marks a path that the node uses too, where the site answers only if it has content.
+	// The path must depend only on the URL's path.
 	Match func(*http.Request) (path string, isShared, ok bool)
 	// Count is called with the status of each response.
 	Count func(status int)
@@ -48,6 +52,7 @@ type Config struct {
 // Site is the http.Handler for a folder. It is safe for concurrent use.
 type Site struct {
 	cfg      Config // never changes
+	cache    cache
 	etags    etags
 	rules    rulesFile
 	claims   claims
@@ -110,6 +115,12 @@ func (s *Site) hasAnswer(r *http.Request, target string) bool {
 // forbidden file, and 503 if the folder or the file cannot be read. It logs a warning for each failure but a missing file.
 func (s *Site) ServeHTTP(plain http.ResponseWriter, r *http.Request) {
 	w := &response{ResponseWriter: plain, count: s.cfg.Count}
+	if cached := s.cache.get(keyOf(r)); cached != nil {
+		maps.Copy(w.Header(), cached.header)
+		w.serveContent(r, bytes.NewReader(cached.content), cached.encoding)
+		return
+	}
+
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	target, _, _ := s.match(r)
 
@@ -159,7 +170,7 @@ func (s *Site) serve(w *response, r *http.Request, dir folder, target string) er
 	}
 	name = dir.spell(name)
 
-	err = s.serveFile(w, r, dir, name, forFile)
+	err = s.serveFile(w, r, dir, name, forFile, new(keyOf(r)))
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
@@ -168,14 +179,15 @@ func (s *Site) serve(w *response, r *http.Request, dir folder, target string) er
 		return nil
 	case isNavigation(r, target):
 		w.Header().Add("Vary", "Accept")
-		return s.serveFile(w, r, dir, indexFile, forFile.forFallback())
+		return s.serveFile(w, r, dir, indexFile, forFile.forFallback(), nil)
 	}
 	return err
 }
 
 // serveFile sends a file or its compressed copy, with its type, its ETag, "no-cache" and the custom headers. It decompresses a file that is
-// stored compressed for a browser that does not accept its encoding. If it fails, it has set no header.
-func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, custom overrides) error {
+// stored compressed for a browser that does not accept its encoding. It may cache the response under key, unless that is nil. If it fails,
+// it has set no header.
+func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, custom overrides, key *cacheKey) error {
 	original, err := dir.open(name)
 	if err != nil {
 		return err
@@ -214,7 +226,10 @@ func (s *Site) serveFile(w *response, r *http.Request, dir folder, name string, 
 			return nil
 		}
 	}
-	w.serveContent(r, sent, encoding)
+	if key != nil && stored == "" {
+		s.cache.add(*key, dir, name, sent, encoding, header)
+	}
+	w.serveContent(r, sent.content(), encoding)
 	return nil
 }
 
