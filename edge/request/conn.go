@@ -78,7 +78,7 @@ func (s *Server) NewConn(ctx context.Context, a Accepted) *Conn {
 		c.tlsState = new(tc.ConnectionState())
 	}
 	if a.IsHTTP2 {
-		c.http2 = newHTTP2Server(s.newHTTPServer(true))
+		c.http2 = newHTTP2Server(s.newHTTPServer(true), a)
 	}
 	return c
 }
@@ -106,8 +106,9 @@ const (
 )
 
 func (c *Conn) becomeIdle() {
-	c.activity.Store(connIdle)
+	defer c.activity.Store(connIdle)
 	if c.http2 != nil {
+		c.http2.out.end()
 		c.http2.noteStarted()
 		return
 	}
@@ -155,12 +156,16 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// Write writes p to the connection, and blocks until the kernel has taken it. It fails after Config.RequestTimeout without progress.
+// Write writes p to the connection, and blocks until the kernel has taken all output but an open batch. It fails after
+// Config.RequestTimeout without progress.
 func (c *Conn) Write(p []byte) (n int, err error) {
 	pc := c.pc
-	if c.tlsState != nil {
+	switch {
+	case c.http2 != nil:
+		n, err = c.http2.out.Write(p)
+	case c.tlsState != nil:
 		n, err = pc.WriteLayered(c.Conn, p)
-	} else {
+	default:
 		n, err = pc.Write(p)
 	}
 	if err != nil || pc.Pending() == 0 {
@@ -191,6 +196,9 @@ const maxDiscardTime = 10 * time.Second
 
 // CloseWrite ends the output. The connection closes at most maxDiscardTime after the client has received all of it.
 func (c *Conn) CloseWrite() error {
+	if c.http2 != nil {
+		c.http2.out.end()
+	}
 	pipe.NewWriter(c.Conn).CloseAfterFlush(maxDiscardTime)
 	return nil
 }

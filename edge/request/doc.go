@@ -7,6 +7,7 @@
 //	server.go    Server        chooses between a room, an upgrade, Deps.Files and Deps.Handler
 //	conn.go      Conn          one connection under net/http, with the limits that its requests share
 //	http2.go     http2Server   what HTTP/2 adds to a connection
+//	batch.go     batchWriter   sends the responses for several files in one write
 //	call.go      call          the admission and the attempts, which a request and an upgrade have in common
 //	request.go   request       one request for a room, from its head to the end of its response
 //	upgrade.go   Upgrade       the call of a WebSocket whose backend has yet to accept it

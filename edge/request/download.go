@@ -36,7 +36,8 @@ func (s *Server) isForFiles(r *http.Request, site gateway.Site, forRoom bool) bo
 // owns it.
 type download struct {
 	http.ResponseWriter
-	conn *Conn // in HTTP/2, other requests share it
+	conn    *Conn // in HTTP/2, other requests share it
+	started bool  // Write has been called
 }
 
 // serveFile answers a request through Deps.Files. It refuses the request at the limit of its client's address, and delays it by the
@@ -65,11 +66,17 @@ func serveFile(c *Conn, w http.ResponseWriter, r *http.Request) {
 	if wait := c.requestPace().charge(s, 1, len(r.RequestURI)); wait > 0 {
 		chans.Sleep(r.Context(), wait)
 	}
-	s.deps.Files.ServeHTTP(download{w, c}, r)
+	if c.http2 != nil {
+		c.http2.out.begin()
+	}
+	s.deps.Files.ServeHTTP(&download{ResponseWriter: w, conn: c}, r)
 }
 
-func (d download) Write(part []byte) (int, error) {
-	d.awaitTurn()
+func (d *download) Write(part []byte) (int, error) {
+	if d.started { // a small file costs no more than other requests, which take no turn
+		d.awaitTurn()
+	}
+	d.started = true
 	if d.conn.IsHTTP2() { // the connection's write timeout would not detect a single stalled stream
 		_ = http.NewResponseController(d.ResponseWriter).SetWriteDeadline(d.conn.writeDeadline())
 	}
@@ -78,7 +85,7 @@ func (d download) Write(part []byte) (int, error) {
 
 // awaitTurn takes one of Deps.Slots, yields the CPU, and releases the slot again. Fast downloads thus wait outside Go's run queue, where
 // they would delay the messages of players.
-func (d download) awaitTurn() {
+func (d *download) awaitTurn() {
 	slots := d.conn.srv.deps.Slots
 	slot := slots.Take()
 	runtime.Gosched()

@@ -1,6 +1,7 @@
 package request
 
 const (
+	BatchTime      = batchTime
 	GatherPause    = gatherPause
 	MaxDiscardTime = maxDiscardTime
 	MaxStreams     = maxStreams

@@ -20,14 +20,15 @@ const (
 // http2Server serves one HTTP/2 connection. Each connection has its own http.Server, because net/http sends GOAWAY only when a server
 // shuts down permanently, whereas a drain can be canceled.
 type http2Server struct {
+	out     batchWriter
 	server  *http.Server       // has one connection
 	started sync.Once          // arranges, once, that the server shuts down when leaving ends
 	leaving context.Context    // ends when the client should get GOAWAY
 	goAway  context.CancelFunc // ends leaving
 }
 
-func newHTTP2Server(server *http.Server) *http2Server {
-	h := &http2Server{server: server}
+func newHTTP2Server(server *http.Server, a Accepted) *http2Server {
+	h := &http2Server{server: server, out: batchWriter{pc: a.Pipe, stream: a.Stream}}
 	h.leaving, h.goAway = context.WithCancel(context.Background())
 	server.HTTP2 = &http.HTTP2Config{
 		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 64 << 10,
