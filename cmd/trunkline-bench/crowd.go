@@ -34,6 +34,7 @@ type crowdCommand struct {
 	Nodes    int           `help:"Number of nodes, at least 3. Default: as many as the limit of open files requires after one has died."`
 	Interval time.Duration `default:"10s" help:"Time between two messages of a client, at least 500ms. Each phase lasts one interval."`
 	Leader   bool          `help:"Whether the killed node is the leader, whose backends can attach elsewhere only after an election."`
+	TLS      bool          `help:"Whether clients use TLS. Each keeps its ticket for the next connection, as a browser does."`
 	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the nodes' CPU profiles before the faults. If omitted, profiling is disabled."`
 	JSON     bool          `help:"Whether to print JSON instead of text."`
 }
@@ -99,7 +100,7 @@ func (c *crowdCommand) Run(ctx context.Context, out io.Writer) error {
 	}
 
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
-	fmt.Fprintf(w, "\n%s/%s, %d CPUs; nodes with --limit-conns-per-app=0\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	fmt.Fprintf(w, "\n%s/%s, %d CPUs; TLS: %v; nodes with --limit-conns-per-app=0\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), c.TLS)
 	fmt.Fprintf(w, "| clients\t| %d\t|\n| ---\t| ---\t|\n", c.Conns)
 	for _, f := range r.Figures {
 		fmt.Fprintf(w, "| %s\t| %s\t|\n", f.Name, formatFigure(f.Value))
@@ -167,7 +168,7 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 		m.Nodes = max(needed+1, 3)
 	}
 
-	if err := m.startWithApp(ctx, binaryPath(m.Binary), m.Nodes); err != nil {
+	if err := m.startWithApp(ctx, binaryPath(m.Binary), m.Nodes, m.TLS); err != nil {
 		return err
 	}
 	if err := m.startBackends(ctx, int(m.Conns)); err != nil {
@@ -283,7 +284,7 @@ func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	m.killed = victim
 
 	backends := m.backendsOf(victim)
-	report, err := m.recoverFrom(ctx, crowdFault{At: kill(victim.Process), Node: "ws://" + victim.Client, Backends: backends})
+	report, err := m.recoverFrom(ctx, crowdFault{At: kill(victim.Process), Node: m.urlOf(victim), Backends: backends})
 	if err != nil {
 		m.result.addDisconnects("node killed: other clients disconnected", report)
 		return fmt.Errorf("kill a node: %w", err)

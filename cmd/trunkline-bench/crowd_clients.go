@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -38,6 +39,7 @@ type crowdOrder struct {
 type crowdShare struct {
 	Addrs       []string
 	App, Secret string
+	CAFile      string // empty without TLS
 	Rooms       []string
 	Users       []int
 	UsesSDK     bool // whether the clients are sdk.Client instead of lightClient
@@ -122,12 +124,7 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	var err error
 	switch {
 	case order.Join != nil:
-		c.players = make([]*player, len(order.Join.Users))
-		err = runParallel(ctx, len(c.players), func(_ context.Context, i int) (err error) {
-			c.players[i], err = c.join(ctx, order.Join, order.Join.Users[i])
-			return err
-		})
-		rand.Shuffle(len(c.players), func(i, j int) { c.players[i], c.players[j] = c.players[j], c.players[i] })
+		err = c.joinAll(ctx, order.Join)
 	case order.Pace > 0:
 		ctx, cancel := context.WithCancel(ctx)
 		var pacing sync.WaitGroup
@@ -157,11 +154,26 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	return r
 }
 
+func (c *crowd) joinAll(ctx context.Context, share *crowdShare) error {
+	trust, err := clientTLS(share.CAFile, "localhost")
+	if err != nil {
+		return err
+	}
+	c.players = make([]*player, len(share.Users))
+	defer rand.Shuffle(len(c.players), func(i, j int) { c.players[i], c.players[j] = c.players[j], c.players[i] })
+	return runParallel(ctx, len(c.players), func(_ context.Context, i int) (err error) {
+		own := trust.Clone()
+		own.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+		c.players[i], err = c.join(ctx, share, share.Users[i], own)
+		return err
+	})
+}
+
 // join starts a user's client, which records its replies and disconnects in c, and returns the player once it is in its room, or fails
 // after setupTimeout. All clients have the same addresses, as the clients of a game do. Like clients behind a load balancer, they learn no
 // further addresses: a process with thousands of clients is slow to notice that a dial has succeeded, so each client would dial every
 // learned node as well.
-func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player, error) {
+func (c *crowd) join(ctx context.Context, share *crowdShare, user int, config *tls.Config) (*player, error) {
 	token, err := sdk.IssueToken(sdk.Secret(share.Secret), sdk.UserToken{User: strconv.Itoa(user)})
 	if err != nil {
 		return nil, err
@@ -176,7 +188,7 @@ func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player,
 	}
 
 	p.client, err = newClient(sdk.ClientConfig{
-		Addrs: share.Addrs, FixedAddrs: true, App: share.App, Room: share.Rooms[user/crowdPerRoom], Token: token,
+		Addrs: share.Addrs, FixedAddrs: true, App: share.App, Room: share.Rooms[user/crowdPerRoom], Token: token, TLS: config,
 		Log:       slog.New(slog.DiscardHandler),
 		Dial:      func(ctx context.Context, _, addr string) (net.Conn, error) { return new(target).dialStream(ctx, addr) },
 		OnMessage: func(data []byte) { c.receive(p, data) },

@@ -28,6 +28,7 @@ const oneThread = "GOMAXPROCS=1"
 type crowdCluster struct {
 	servedCluster
 	env      *environment
+	caFile   string // empty unless the clients use TLS
 	backends []*subprocess.Process
 	clients  []clientProcess
 }
@@ -39,10 +40,21 @@ type clientProcess struct {
 
 // startWithApp starts the nodes with default timeouts, and creates the app. The only raised limit is the share of a node's
 // file descriptors that one app may use.
-func (c *crowdCluster) startWithApp(ctx context.Context, binary string, size int) error {
+func (c *crowdCluster) startWithApp(ctx context.Context, binary string, size int, useTLS bool) error {
 	flags := []string{"--bind-addr=127.0.0.1", "--advertise-addr=127.0.0.1", "--limit-conns-per-app=0"}
 	for _, port := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
 		flags = append(flags, "--"+port+"-addr=127.0.0.1:0")
+	}
+	if useTLS {
+		c.caFile = filepath.Join(c.env.dir, certificateFile)
+		cert, err := selfSignedCertificate()
+		if err != nil {
+			return err
+		}
+		if err := writeCertificate(c.caFile, cert); err != nil {
+			return err
+		}
+		flags = append(flags, "--tls=both", "--tls-cert", c.caFile, "--tls-key", c.caFile) // the API's client uses no TLS
 	}
 	if err := c.start(ctx, c.env, binary, size, func(int) []string { return flags }); err != nil {
 		return err
@@ -83,6 +95,14 @@ func (c *crowdCluster) startBackends(ctx context.Context, users int) error {
 	return nil
 }
 
+// urlOf returns the URL at which the clients reach node n.
+func (c *crowdCluster) urlOf(n *subprocess.Dev) string {
+	if c.caFile != "" {
+		return "wss://" + n.Client
+	}
+	return "ws://" + n.Client
+}
+
 // backendsOf returns the indexes of the running backends that first attached to node n.
 func (c *crowdCluster) backendsOf(n *subprocess.Dev) (backends []uint32) {
 	for i := slices.Index(c.nodes, n); i < len(c.backends); i += len(c.nodes) {
@@ -114,9 +134,9 @@ func (c *crowdCluster) createRooms(ctx context.Context, n int) ([]string, error)
 // connectClients starts the client processes, waits until all users are in their rooms, and returns the processes' combined report. The
 // first process has the SDK's clients, one in each sampled room, and lightProcesses more share the rest.
 func (c *crowdCluster) connectClients(ctx context.Context, lightProcesses, users int, rooms []string) (crowdReport, error) {
-	share := crowdShare{App: c.api(0).App, Secret: c.secret, Rooms: rooms}
+	share := crowdShare{App: c.api(0).App, Secret: c.secret, CAFile: c.caFile, Rooms: rooms}
 	for _, n := range c.nodes {
-		share.Addrs = append(share.Addrs, "ws://"+n.Client)
+		share.Addrs = append(share.Addrs, c.urlOf(n))
 	}
 
 	for range 1 + lightProcesses {

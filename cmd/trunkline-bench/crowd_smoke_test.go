@@ -13,7 +13,7 @@ import (
 func smokeCrowd(t *testing.T, binary string) {
 	t.Parallel()
 	var progress bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "crowd", "--binary", binary, "--conns=300", "--interval=1s", "--leader", "--json")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "crowd", "--binary", binary, "--conns=300", "--interval=1s", "--leader", "--tls", "--json")
 	cmd.Stderr = &progress
 	out, err := cmd.Output()
 	var result crowdResult

@@ -61,7 +61,7 @@ func (e *environment) launch(ctx context.Context, plan clusterPlan) (nodes []*su
 	return nodes, nil
 }
 
-// startServe starts `trunkline serve` without TLS, waits up to setupTimeout until it listens, and returns its process and addresses.
+// startServe starts `trunkline serve`, by default without TLS, waits up to setupTimeout until it listens, and returns its process and addresses.
 func (e *environment) startServe(ctx context.Context, dir, name string, flags []string) (*subprocess.Dev, error) {
 	portsFile := filepath.Join(dir, name+".json")
 	args := slices.Concat([]string{"serve", "--tls=off", "--ports-file", portsFile}, flags)
