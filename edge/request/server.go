@@ -177,6 +177,9 @@ func (s *Server) newHTTPServer(isHTTP2 bool) *http.Server {
 // serveRequest routes each request of HTTP/1.1 or HTTP/2 to a room, the static site or the API, or gives the connection back for a
 // WebSocket upgrade. It first refuses oversized and misdirected requests, and all requests while the node stops.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
+	if r.ProtoMajor == 2 { // each stream has a new goroutine
+		growStack()
+	}
 	mayRun := s.deps.Tasks.Begin() // a handler can outlive its connection
 	if !mayRun {
 		writeProblem(w, r, problemNodeStops)
