@@ -23,7 +23,7 @@ import (
 
 // commitActions are the twins of the actions in commits.mjs.
 var commitActions = map[string]func(context.Context, location) error{
-	"count": countStatements, "fenced": commitFenced, "crowd": commitCrowd, "abandon": abandonCreates,
+	"count": countStatements, "fenced": commitFenced, "crowd": commitCrowd, "abandon": abandonCreates, "overtaken": openOvertaken,
 }
 
 // statementCounter is a tracer of pgx.
@@ -94,6 +94,18 @@ func commitFenced(ctx context.Context, at location) error {
 		}
 		if err := writer.Commit(ctx, store.State{Content: []byte("held")}); !errors.Is(err, store.ErrFenced) {
 			return fmt.Errorf("the commit returned %v, want ErrFenced", err)
+		}
+		return nil
+	})
+}
+
+// heldEpoch has the bytes of "held".
+const heldEpoch = 0x68656c64
+
+func openOvertaken(ctx context.Context, at location) error {
+	return withBucket(at, func(bucket store.Postgres, _ *statementCounter) error {
+		if _, _, err := store.Open(ctx, store.Checked{Bucket: bucket}, 1, heldEpoch); !errors.Is(err, store.ErrFenced) {
+			return fmt.Errorf("the open returned %v, want ErrFenced", err)
 		}
 		return nil
 	})
@@ -173,7 +185,8 @@ func checkCrowdRoom(ctx context.Context, bucket store.Bucket, room int, result e
 	return nil
 }
 
-// commitSetup has the grants of the manual. Its trigger runs after a statement has taken its snapshot, and before the insert.
+// commitSetup has the grants of the manual. Its first trigger runs after a statement has taken its snapshot, and before the insert. The
+// second adds a file when the file "watched" is committed.
 const commitSetup = `CREATE TABLE trunkline_files ` + columns + `;
 	CREATE ROLE backend; GRANT SELECT, INSERT, DELETE ON trunkline_files TO backend;
 	CREATE FUNCTION disturb() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -182,6 +195,12 @@ const commitSetup = `CREATE TABLE trunkline_files ` + columns + `;
 		RETURN NEW;
 	END $$;
 	CREATE TRIGGER disturb BEFORE INSERT ON trunkline_files FOR EACH ROW EXECUTE FUNCTION disturb();
+	CREATE FUNCTION witness() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+		INSERT INTO trunkline_files VALUES (NEW.prefix, NEW.folder, 'committed', '');
+		RETURN NULL;
+	END $$;
+	CREATE CONSTRAINT TRIGGER witness AFTER INSERT ON trunkline_files INITIALLY DEFERRED FOR EACH ROW WHEN (NEW.name = 'watched')
+		EXECUTE FUNCTION witness();
 	ALTER ROLE postgres SET role = backend`
 
 // hold makes the inserts of the content "held" wait until release is called.
@@ -210,8 +229,12 @@ func TestCommitsInOneStatement(t *testing.T) {
 		forBothSDKs(t, "takes one statement "+way, func(t *testing.T, run driver) {
 			harness.Check(t, run(t.Context(), "count", location{url: url, prefix: t.Name()}))
 		})
-		forBothSDKs(t, "is fenced in the middle "+way, func(t *testing.T, run driver) { overtakeCommit(t, run, db, url, false) })
-		forBothSDKs(t, "is fenced with its seal replaced "+way, func(t *testing.T, run driver) { overtakeCommit(t, run, db, url, true) })
+		forBothSDKs(t, "is fenced in the middle "+way, func(t *testing.T, run driver) { overtake(t, run, "fenced", db, url, false) })
+		forBothSDKs(t, "is fenced with its seal replaced "+way, func(t *testing.T, run driver) { overtake(t, run, "fenced", db, url, true) })
+		forBothSDKs(t, "follows no overtaken seal "+way, func(t *testing.T, run driver) { overtake(t, run, "overtaken", db, url, false) })
+		t.Run("follows an open of two round trips "+way, func(t *testing.T) {
+			harness.Check(t, runInJavaScript(t.Context(), "opens", location{url: url, prefix: t.Name()}))
+		})
 	}
 	forBothSDKs(t, "spares the other rooms", func(t *testing.T, run driver) {
 		release := hold(t, db)
@@ -226,19 +249,19 @@ func TestCommitsInOneStatement(t *testing.T) {
 	})
 }
 
-// overtakeCommit opens a room twice while a commit waits between its snapshot and its insert. The commit's number is then free again,
-// and its snapshot still has its seal.
-func overtakeCommit(t *testing.T, run driver, db *sql.DB, url string, replacesSeal bool) {
+// overtake opens a room twice while an action's write waits between its snapshot and its insert. The write's number is then free again,
+// and its snapshot shows neither opener.
+func overtake(t *testing.T, run driver, action string, db *sql.DB, url string, replacesSeal bool) {
 	release := hold(t, db)
 	result := make(chan error, 1)
-	go func() { result <- run(t.Context(), "fenced", location{url: url, prefix: t.Name()}) }()
-	harness.WaitFor(t, "the commit to wait", func() (waits bool) {
+	go func() { result <- run(t.Context(), action, location{url: url, prefix: t.Name()}) }()
+	harness.WaitFor(t, "the write to wait", func() (waits bool) {
 		harness.Check(t, db.QueryRow("SELECT count(*) > 0 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted").Scan(&waits))
 		return waits || len(result) > 0
 	})
 	bucket := store.Postgres{DB: db, Prefix: t.Name()}
 	for range 2 {
-		_, _, err := store.Open(t.Context(), bucket, 1, 2)
+		_, _, err := store.Open(t.Context(), bucket, 1, heldEpoch+1)
 		harness.Check(t, err)
 	}
 	if replacesSeal { // as an even earlier writer could

@@ -1,10 +1,15 @@
-// The twins of commitActions in commit_test.go. Each takes a bucket and its pool.
+// The twins of commitActions in commit_test.go, and the actions that only JavaScript has. Each takes a bucket and its pool.
 
 import assert from "node:assert/strict";
-import { FencedError, openStore } from "../../sdk/js/backend/backend.js";
-import { assumeChecked } from "../../sdk/js/backend/store/store.js";
+import { FencedError, openStore, postgresBucket } from "../../sdk/js/backend/backend.js";
+import { StoreMonitor } from "../../sdk/js/backend/commit/monitor.js";
+import { RoomWriter } from "../../sdk/js/backend/commit/room-writer.js";
+import { createAndPeek } from "../../sdk/js/backend/store/peek.js";
+import { assumeChecked, checkStore } from "../../sdk/js/backend/store/store.js";
 
 const CROWD_SIZE = 300, REJECTED = 50, HELD = 150, FENCED = 160, MEDIUM = 170, LARGE = 180;
+/** The epoch whose bytes spell "held". */
+const HELD_EPOCH = 0x68656c64n;
 const SPECIAL = { [REJECTED]: "rejected", [HELD]: "held", [MEDIUM]: "m".repeat(100 << 10), [LARGE]: "l".repeat(2 << 20) };
 const contentOf = (room) => SPECIAL[room] ?? `content ${room}`;
 const stateOf = (text) => ({ content: Buffer.from(text) });
@@ -36,11 +41,45 @@ export async function fenced(bucket) {
   await assert.rejects(writer.commit(stateOf("held")), FencedError);
 }
 
+export async function overtaken(bucket) {
+  assumeChecked(bucket);
+  await assert.rejects(openStore(bucket, "1", HELD_EPOCH), FencedError);
+}
+
+/** Returns the statements of a new room's load, of its first commit, and of its next load. It leaves out those in the background. */
+async function countOpens(bucket, pool) {
+  const monitor = new StoreMonitor(bucket, console), stop = new AbortController(), state = { name: "Lobby", content: Buffer.from("\0content") };
+  void monitor.run(await checkStore(bucket), stop.signal, () => false);
+  const first = new RoomWriter(monitor, "1", 1n), second = new RoomWriter(monitor, "1", 2n), counts = [];
+  for (const { cleaner } of [first, second]) Object.assign(cleaner, { createInBackground() {}, delete() {} });
+
+  counts.push(await statementsOf(pool, () => first.open()), await statementsOf(pool, () => first.commit(state)));
+  counts.push(await statementsOf(pool, async () => {
+    const { name, content } = await second.open();
+    assert.deepEqual({ name, content }, state);
+  }));
+  await assert.rejects(first.commit(state), FencedError);
+  stop.abort();
+  return counts;
+}
+
+export async function opens(bucket, pool) {
+  const prefix = `${bucket.location} it's \\ é $1`, adapter = { query: (text, values) => (assert.doesNotMatch(text, /^BEGIN/), pool.query(text, values)) };
+  assert.deepEqual(await countOpens(postgresBucket(pool, { prefix }), pool), [1, 2, 2]);
+  assert.deepEqual(await countOpens(postgresBucket(adapter, { prefix: `${prefix} adapter` }), pool), [1, 3, 3]);
+
+  // A store's move relies on the seal being visible before the backend reads store/id.
+  const { after } = await createAndPeek(bucket, "room-1", "watched", Buffer.of(), "", { looksAfter: true });
+  assert.deepEqual(after.files.sort(), ["committed", "watched"]);
+}
+
 export async function crowd(bucket, pool) {
   assumeChecked(bucket);
   const inAllRooms = (step) => Promise.all(Array.from({ length: CROWD_SIZE }, (_, room) => step(room)));
   const open = (room, epoch) => openStore(bucket, room.toString(36), epoch);
-  const opened = await inAllRooms((room) => open(room, 1n)), errors = [];
+  const opened = [], errors = [];
+  const opening = await statementsOf(pool, () => inAllRooms(async (room) => opened[room] = await open(room, 1n)));
+  assert.ok(opening <= CROWD_SIZE / 10, `the opens took ${opening} statements`);
   await open(FENCED, 2n);
   await open(FENCED, 2n); // this frees the writer's next number
   let ended = 0;

@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Rope, openStore } from "../backend/backend.js";
+import { recordName, recordNumbers } from "../backend/store/files.js";
+import { allowPeeks, createAndPeek } from "../backend/store/peek.js";
 
 export const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -18,6 +20,21 @@ export const hooked = (bucket, before) => Object.fromEntries(["create", "read", 
   await before(name, args[0]);
   return bucket[name](...args);
 }]));
+
+/** Returns a bucket with PostgreSQL's shortcuts, each of which takes one round trip, like any other call. */
+export function distantPostgres(near, roundTripMs) {
+  const bucket = hooked(near, () => delay(roundTripMs));
+  allowPeeks(bucket, async (folder, name, data, other, extras) => {
+    await delay(roundTripMs);
+    const { created } = await createAndPeek(near, folder, name, data, other, extras);
+    const after = extras?.looksAfter ? { files: await near.list(folder), storeID: await near.read("store", "id") } : undefined;
+    return { created, peeked: other && await near.read(folder, other), after };
+  }, async (folder) => {
+    const files = await bucket.list(folder), newest = recordNumbers(files).slice(-1).map(recordName);
+    return { files, contents: new Map(await Promise.all(newest.map(async (name) => [name, await near.read(folder, name)]))) };
+  });
+  return bucket;
+}
 
 /** Returns a function that takes `latency()` milliseconds, in one of a few connections. */
 export function pool(connections, latency) {

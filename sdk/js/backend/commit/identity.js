@@ -41,11 +41,11 @@ export class StoreIdentity {
   /**
    * Reads the file store/id, and throws if the bucket is another store or a closed one. A changed ID passes if the store still has a known
    * room. If the file is missing from a store that shows earlier use, it writes the file again.
-   * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened
+   * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened @param {Buffer} [known] the file, if it was just read
    */
-  async confirm(bucket, room) {
+  async confirm(bucket, room, known) {
     const wanted = room === undefined ? [] : [{ id: room, epoch: 0n }];
-    const data = await bucket.read(ID_FOLDER, ID_NAME);
+    const data = known ?? await bucket.read(ID_FOLDER, ID_NAME);
     if (data) await this.#acceptID(bucket, String(data).trim(), wanted);
     else await this.#restoreID(bucket, wanted);
   }

@@ -5,11 +5,12 @@ import { GenerationGuard, RewoundError } from "./generation.js";
 import { FAILED, HANG_AFTER_MS, HangError, StoreHealth } from "./health.js";
 import { StoreIdentity, intactEpoch } from "./identity.js";
 import { WRITE_PROBE_ROOM, WriteProbe } from "./probe.js";
-import { allowPeeks, createAndPeek } from "../store/peek.js";
-import { ID_FOLDER } from "../store/store.js";
+import { allowPeeks, createAndPeek, listAndPeek } from "../store/peek.js";
+import { ID_FOLDER, alongside } from "../store/store.js";
 /** @import { Log } from "../backend.js" */
 /** @import { CallKind } from "./health.js" */
 /** @import { CheckedBucket } from "./identity.js" */
+/** @import { Extras } from "../store/peek.js" */
 /** @import { Bucket } from "../store/store.js" */
 
 export { DEGRADED, FAILED } from "./health.js";
@@ -87,7 +88,7 @@ export class StoreMonitor {
     this.delete = forRooms.delete;
     this.folders = forRooms.folders;
     this.generation = new GenerationGuard(forRooms);
-    allowPeeks(this, (...args) => this.#createAndPeek(...args));
+    allowPeeks(this, (...args) => this.#createAndPeek(...args), (folder) => this.#watchRoomCall("list", () => listAndPeek(bucket, folder)));
   }
 
   /** The special load that the backend reports to its node: DEGRADED or FAILED, or 0 while the store counts as healthy. */
@@ -154,10 +155,10 @@ export class StoreMonitor {
   /**
    * Throws if the bucket is no longer the store with which the backend started, or cannot be read, and then also requests an early check
    * that writes a file. Call it before opening a room.
-   * @param {string} [room]
+   * @param {string} [room] @param {Buffer} [storeID] the file store/id, if it was just read
    */
-  async confirmID(room) {
-    await this.#identity?.confirm(this, room).catch((error) => {
+  async confirmID(room, storeID) {
+    await this.#identity?.confirm(this, room, storeID).catch((error) => {
       this.#checkWithWrite();
       throw error;
     });
@@ -165,10 +166,7 @@ export class StoreMonitor {
 
   /** Checks the store's ID and its generation concurrently, for a room that is being loaded. @param {string} room */
   async confirmLoad(room) {
-    const results = await Promise.allSettled([this.confirmID(room), this.generation.check()]);
-    for (const result of results) {
-      if (result.status === "rejected") throw result.reason;
-    }
+    await alongside(this.confirmID(room), this.generation.check());
   }
 
   /**
@@ -182,10 +180,10 @@ export class StoreMonitor {
   /**
    * Confirms the store's ID before a room's first state is written, and throws a failure as an error of the bucket. Below a mount that was
    * lost during the load, that state would look like an intact room.
-   * @param {string} room
+   * @param {string} room @param {Buffer} [storeID] as for `confirmID`
    */
-  async confirmNewRoom(room) {
-    await this.confirmID(room).catch((error) => {
+  async confirmNewRoom(room, storeID) {
+    await this.confirmID(room, storeID).catch((error) => {
       this.#errors.set(Object(error), undefined);
       throw error;
     });
@@ -216,11 +214,11 @@ export class StoreMonitor {
 
   /**
    * Creates a file and peeks at another. The peek counts as a successful read, because rooms make no other reads in a store with peeks.
-   * @param {string} folder @param {string} name @param {Buffer} data @param {string} other
+   * @param {string} folder @param {string} name @param {Buffer} data @param {string} [other] @param {Extras} [extras]
    */
-  async #createAndPeek(folder, name, data, other) {
+  async #createAndPeek(folder, name, data, other, extras) {
     const start = performance.now();
-    const creation = await this.#watchRoomCall("create", () => createAndPeek(this.#bucket, folder, name, data, other))
+    const creation = await this.#watchRoomCall("create", () => createAndPeek(this.#bucket, folder, name, data, other, extras))
       .finally(() => this.#noteWrite(folder));
     if (creation.peeked) this.#recordSuccess("read", start);
     return creation;

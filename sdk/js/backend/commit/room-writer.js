@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cleaner } from "./cleaner.js";
-import { OpeningBucket } from "./opening.js";
-import { FencedError, assumeChecked, folderName, isStored, openStore } from "../store/store.js";
+import { listAndPeek } from "../store/peek.js";
+import { FencedError, alongside, assumeChecked, folderName, isStored, openListed, openStore } from "../store/store.js";
 /** @import { StoreMonitor } from "./monitor.js" */
 /** @import { NewState, Remains, State, Writer } from "../store/store.js" */
 
@@ -55,12 +55,10 @@ export class RoomWriter {
    * @returns {Promise<State>}
    */
   async open() {
-    const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmLoad(this.#id));
-    if (!await isStored(bucket, this.#id)) return {};
+    const listing = await alongside(this.#bucket.confirmLoad(this.#id), listAndPeek(this.#bucket, folderName(this.#id)));
+    if (!isStored(listing.files)) return {};
 
-    bucket.confirm = undefined;
-    bucket.repeatsListing = true;
-    const { writer, state } = await openStore(bucket, this.#id, this.#epoch);
+    const { writer, state } = await openListed(this.cleaner, this.#id, this.#epoch, { listing });
     this.#bucket.remember(this.#id, this.#epoch);
     this.#writer = writer;
     return state;
@@ -128,12 +126,11 @@ export class RoomWriter {
   }
 
   async #createFolder() {
-    const bucket = new OpeningBucket(this.cleaner, () => this.#bucket.confirmNewRoom(this.#id));
-    bucket.repeatsListing = !this.#triedFolder;
+    const listing = this.#triedFolder ? undefined : { files: [] };
     this.#triedFolder = true;
 
-    const { writer, state } = await openStore(bucket, this.#id, this.#epoch);
-    bucket.confirm = undefined;
+    const confirm = (/** @type {Buffer | undefined} */ storeID) => this.#bucket.confirmNewRoom(this.#id, storeID);
+    const { writer, state } = await openListed(this.cleaner, this.#id, this.#epoch, { listing, confirm });
     this.#bucket.remember(this.#id, this.#epoch);
 
     if (!state.content && !state.outbox && !state.senders) return writer;

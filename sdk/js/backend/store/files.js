@@ -3,8 +3,11 @@
 /** @param {number} number */
 export const recordName = (number) => String(number).padStart(16, "0");
 
+/** Matches the name of a record, in JavaScript and in PostgreSQL. */
+export const RECORD_NAME = /^[0-9]{16}$/;
+
 /** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
-export const recordNumbers = (files) => files.filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
+export const recordNumbers = (files) => files.filter((name) => RECORD_NAME.test(name)).sort().map(Number);
 
 /** @param {string} file */
 export const isNameFile = (file) => /^name(-\d{16})?$/.test(file);

@@ -1,7 +1,7 @@
 // Batches the bucket calls of many rooms into shared PostgreSQL statements. sdk/store/postgres_batch.go has the same rules.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { MAX_BATCH_BYTES, isWrite } from "./postgres-calls.js";
+import { MAX_BATCH_BYTES, isWrite, writesOf } from "./postgres-calls.js";
 /** @import { Answer, Call, CallRunner } from "./postgres-calls.js" */
 
 /** @typedef {{ call: Call, resolve(answer: Answer): void, reject(error: unknown): void }} Member a call that waits for its answer */
@@ -13,13 +13,13 @@ const MAX_SHARED_FILE = 128 << 10;
 const BATCH_PARTS = 10;
 
 /**
- * Groups calls into batches, each of which is one statement that either writes or reads. A batch accepts further calls, up to its limits,
+ * Groups calls into batches, each of which is one round trip with one kind of call. A batch accepts further calls, up to its limits,
  * while it waits for a connection, so many rooms need few statements.
  */
 export class Batches {
   #runner;
   #inTurn;
-  /** The batches that still take calls: at most one of writes, under true, and one of reads, under false. @type {Map<boolean, Member[]>} */
+  /** The batches that still take calls: at most one of each kind. @type {Map<string, Member[]>} */
   #open = new Map();
 
   /** @param {CallRunner} runner @param {<T>(use: () => Promise<T>) => Promise<T>} inTurn calls `use` when the pool has a connection for it */
@@ -29,7 +29,7 @@ export class Batches {
   }
 
   /**
-   * Runs a bucket call in a batch with others, and returns the `values` of its Answer. A create of more than MAX_SHARED_FILE gets a
+   * Runs a bucket call in a batch with others, and returns its Answer. A create of more than MAX_SHARED_FILE gets a
    * statement of its own, and a read whose file is too large for the batch is repeated in one.
    * @param {Call} call
    */
@@ -37,27 +37,27 @@ export class Batches {
     if (sizeOf(call) <= MAX_SHARED_FILE) {
       /** @type {Answer} */
       const shared = await new Promise((resolve, reject) => this.#join({ call, resolve, reject }));
-      if (!shared.tooLarge) return shared.values;
+      if (!shared.tooLarge) return shared;
     }
 
     const [alone] = await this.#inTurn(() => this.#runner.execute([call]));
-    return alone.values;
+    return alone;
   }
 
   /** @param {Member} member */
   #join(member) {
-    const open = this.#open.get(isWrite(member.call));
+    const open = this.#open.get(kindOf(member.call));
     if (open && accepts(open, member.call)) return void open.push(member);
 
     const batch = [member];
-    this.#open.set(isWrite(member.call), batch);
+    this.#open.set(kindOf(member.call), batch);
     nextTurn().then(() => this.#send(batch));
   }
 
   /** @param {Member[]} batch */
   #close(batch) {
-    const writes = isWrite(batch[0].call);
-    if (this.#open.get(writes) === batch) this.#open.delete(writes);
+    const kind = kindOf(batch[0].call);
+    if (this.#open.get(kind) === batch) this.#open.delete(kind);
   }
 
   /** @param {Member[]} batch */
@@ -79,6 +79,12 @@ export class Batches {
   }
 }
 
+/** A script has its values in its text, so no other write joins it. @param {Call} call */
+const kindOf = (call) => call.lookups ? "script" : isWrite(call) ? "write" : "read";
+
+/** @param {Call} a @param {Call} b */
+const shareFile = (a, b) => a.folder === b.folder && writesOf(a).some(({ name }) => writesOf(b).some((other) => other.name === name));
+
 /** @param {Call} call */
 const sizeOf = (call) => call.data?.length ?? 0;
 
@@ -87,7 +93,7 @@ function accepts(batch, call) {
   if (batch.length === MAX_BATCH_CALLS) return false;
   let bytes = sizeOf(call);
   for (const { call: other } of batch) {
-    if (other.folder === call.folder && other.name === call.name && isWrite(call)) return false;
+    if (isWrite(call) && shareFile(call, other)) return false;
     bytes += sizeOf(other);
   }
   return bytes <= MAX_BATCH_BYTES;

@@ -1,4 +1,4 @@
-// Runs several calls of a bucket in one statement. sdk/store/postgres_calls.go has equivalent statements, and
+// Runs several calls of a bucket in one round trip. sdk/store/postgres_calls.go has similar statements, and
 // docs/internals/design/store.md explains them.
 
 /**
@@ -7,14 +7,19 @@
  * @property {string} folder
  * @property {string} [name]
  * @property {Uint8Array} [data] the content of a new file
- * @property {string} [other] the file at which a create peeks
+ * @property {string} [other] the file at which a create peeks. For a listing, a pattern: it peeks at the last file that matches
+ * @property {Call} [first] another create, which takes effect together with this one
+ * @property {Call[]} [lookups] reads and listings that run after this create's commit
  */
 
 /**
  * @typedef {object} Answer
  * @property {Buffer[]} values the names of a listing, the file of a read, or what a successful create has peeked at
  * @property {boolean} [tooLarge] whether a read must be repeated in a statement of its own
+ * @property {Answer[]} [lookups]
  */
+
+/** @typedef {{ text: string, values: unknown[] }} Statement its values lack the prefix, which is $1 */
 
 /** The most bytes of file content that one statement with several calls may write or read in total. */
 export const MAX_BATCH_BYTES = 1 << 20;
@@ -46,17 +51,19 @@ export const SHOW_WARNINGS = "set_config('client_min_messages', 'warning', true)
 const USE_LZ4 = "AND set_config('default_toast_compression', 'lz4', true) <> ''";
 
 /**
- * Returns the statement for reads and listings. Each of its rows has a call's number, followed by a file's content or a listed name. If
- * a file has more than $3 bytes, its row has only the call's number, negated. OFFSET 0 keeps the planner from turning the lookups into a
- * join, for which it could read the whole index. The redundant BETWEEN keeps it from scanning a table whose statistics know only one room.
+ * Returns the statement for reads and listings. Each of its rows has a call's number, followed by a file's content or a listed name. The
+ * name at which a listing peeks is followed by a zero byte and the content. A file that exceeds its call's size is left out, and a read then
+ * has its number negated. OFFSET 0 keeps the planner from turning the lookups into a join, for which it could read the whole index. The
+ * redundant BETWEEN keeps it from scanning a table whose statistics know only one room.
  * @param {string} table
  */
 const lookups = (table) => `WITH "Calls" AS (${CALLS})
-  SELECT CASE WHEN octet_length(f.data) > $3::int THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
+  SELECT CASE WHEN octet_length(f.data) > c.size THEN int4send(-c.number) ELSE int4send(c.number) || f.data END AS answer
   FROM "Calls" c, LATERAL (SELECT data FROM ${table} WHERE (prefix, folder, name) = (c.prefix, c.folder, c.name) OFFSET 0) f WHERE c.op = 'read'
   UNION ALL SELECT int4send(c.number) || convert_to(f.name, 'UTF8')
-  FROM "Calls" c, LATERAL (SELECT name FROM ${table} WHERE (prefix, folder) = (c.prefix, c.folder)
-    AND folder BETWEEN c.folder AND c.folder OFFSET 0) f WHERE c.op = 'list'${ON_PRIMARY}`;
+    || CASE WHEN f.name = f.peeked AND octet_length(f.data) <= c.size THEN decode('00', 'hex') || f.data ELSE '' END
+  FROM "Calls" c, LATERAL (SELECT name, data, max(name) FILTER (WHERE name ~ c.other) OVER () AS peeked FROM ${table}
+    WHERE (prefix, folder) = (c.prefix, c.folder) AND folder BETWEEN c.folder AND c.folder OFFSET 0) f WHERE c.op = 'list'${ON_PRIMARY}`;
 
 /**
  * Returns the statement for creates and deletes. It yields a row for each new file, with the call's number and the result of the subquery
@@ -86,11 +93,14 @@ const peek = (table) => `(SELECT f.data FROM ${table} f WHERE (f.prefix, f.folde
 /** @param {Call} call */
 export const isWrite = ({ op }) => op === "create" || op === "delete";
 
+/** Returns a write and the one that goes with it. @param {Call} call */
+export const writesOf = (call) => call.first ? [call.first, call] : [call];
+
 /** Views bytes as a Buffer, because some drivers return a Uint8Array. @param {Uint8Array} bytes */
 export const asBuffer = (bytes) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 /**
- * Runs a batch of bucket calls as one statement, and turns its rows into an answer for each call. A row has a call's number as an int32,
+ * Runs a batch of bucket calls in one round trip, and turns its rows into an answer for each call. A row has a call's number as an int32,
  * and then one of its values.
  */
 export class CallRunner {
@@ -101,7 +111,10 @@ export class CallRunner {
   /** Whether the table shows the column xmax. It is true until a write finds that it does not, as with a view. */
   #hasXmax = true;
 
-  /** @param {string} table the quoted name @param {(text: string, ...values: unknown[]) => Promise<any[]>} query puts the prefix before the values */
+  /**
+   * @param {string} table the quoted name
+   * @param {(statement: Statement, next?: Statement) => Promise<any[]>} query commits a statement, runs the next, and returns the rows of both
+   */
   constructor(table, query) {
     const writesWith = (/** @type {string} */ settings) => ({
       peeking: writes(table, peek(table), settings), blind: writes(table, "NULL::bytea", settings),
@@ -112,42 +125,47 @@ export class CallRunner {
   }
 
   /**
-   * Runs calls in one statement, and returns an answer for each, in order. The calls must be either all reads and listings, or all creates
-   * and deletes of different files.
+   * Returns an answer for each call, in order. The calls must be either all reads and listings, or all creates and deletes of different files.
    * @param {Call[]} calls @returns {Promise<Answer[]>}
    */
   async execute(calls) {
-    const rows = await (isWrite(calls[0]) ? this.#write(calls) : this.#lookUp(calls));
+    const writes = isWrite(calls[0]) ? calls.flatMap(writesOf) : [], lookups = writes.length ? calls.flatMap((call) => call.lookups ?? []) : calls;
+    const lookUp = lookups.length ? this.#lookUp(lookups, writes.length) : undefined;
+    const rows = await (writes.length ? this.#write(writes, calls.length > 1, lookUp) : this.#query(/** @type {Statement} */ (lookUp)));
 
+    const all = [...writes, ...lookups];
     /** @type {Answer[]} */
-    const answers = calls.map(() => ({ values: [] }));
+    const answers = all.map(() => ({ values: [] }));
     for (const row of rows) {
       const bytes = asBuffer(row.answer), number = bytes.readInt32BE(), answer = answers[Math.abs(number) - 1];
       answer.values.push(bytes.subarray(4));
       answer.tooLarge = number < 0;
     }
-    return answers;
+    if (all.length === calls.length) return answers;
+
+    const answerTo = (/** @type {Call} */ call) => answers[all.indexOf(call)];
+    return calls.map((call) => ({ ...answerTo(call), lookups: call.lookups?.map(answerTo) }));
   }
 
-  /** @param {Call[]} calls */
-  #lookUp(calls) {
+  /** @param {Call[]} calls @param {number} earlier how many calls precede them @returns {Statement} */
+  #lookUp(calls, earlier) {
     const maxFile = calls.length > 1 ? Math.floor(MAX_BATCH_BYTES / calls.length) : MAX_INT;
-    return this.#query(this.#lookups, encodeCalls(calls), maxFile);
+    return { text: this.#lookups, values: [JSON.stringify(calls.map((call, i) => ({ number: earlier + i + 1, ...call, size: maxFile })))] };
   }
 
-  /** @param {Call[]} calls */
-  async #write(calls) {
+  /** @param {Call[]} calls @param {boolean} isShared whether several callers wait for them @param {Statement} [next] */
+  async #write(calls, isShared, next) {
     const { peeking, blind } = this.usesLZ4 ? this.#writes.lz4 : this.#writes.plain, data = Buffer.concat(calls.flatMap((call) => call.data ?? []));
-    const values = [encodeCalls(calls), calls.length > 1 ? SHARED_LOCK_TIMEOUT : "", data];
+    const values = [encodeWrites(calls), isShared ? SHARED_LOCK_TIMEOUT : "", data];
 
     try {
-      if (this.#hasXmax) return await this.#query(peeking, ...values);
+      if (this.#hasXmax) return await this.#query({ text: peeking, values }, next);
     } catch (error) {
       if (!XMAX_REFUSALS.includes(Object(error).code)) throw error;
     }
 
     // The table does not show xmax, so write without peeking, and do so from now on.
-    const rows = await this.#query(blind, ...values);
+    const rows = await this.#query({ text: blind, values }, next);
     this.#hasXmax = false;
     return rows;
   }
@@ -158,7 +176,7 @@ export class CallRunner {
  * which pg would send as text of twice the size.
  * @param {Call[]} calls
  */
-function encodeCalls(calls) {
+function encodeWrites(calls) {
   let end = 0;
   return JSON.stringify(calls.map(({ op, folder, name, other, data }, i) => {
     const start = end, size = data?.length ?? 0;

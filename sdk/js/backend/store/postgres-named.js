@@ -25,7 +25,7 @@ const names = new Map();
  * @param {any} pool @param {string} text @param {unknown[]} values @returns {Promise<{ rows: any[] }>}
  */
 export async function queryNamed(pool, text, values) {
-  if (unnamedPools.has(pool) || !("idleCount" in pool && hasOriginalQuery(pool))) return pool.query(text, values);
+  if (unnamedPools.has(pool) || !isOriginalPool(pool)) return pool.query(text, values);
 
   // An error fails the statement too, but an unhandled event would end the process. It can come before a promise would resolve.
   const ignore = () => {}, client = await new Promise((resolve, reject) => {
@@ -66,6 +66,9 @@ async function acceptsNames(client) {
     throw error;
   }
 }
+
+/** Reports whether a pool is a Pool of pg whose `query` nobody has replaced. @param {any} pool */
+export const isOriginalPool = (pool) => "idleCount" in pool && hasOriginalQuery(pool);
 
 /** Rules out adapters and wrappers, which must get every statement as `query(text, values)`. @param {any} target a pool or a client */
 function hasOriginalQuery(target) {

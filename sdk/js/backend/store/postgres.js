@@ -1,17 +1,19 @@
 // The bucket in a table of PostgreSQL. sdk/store/postgres.go has the same table and statements.
 
 import { checkOptions, checkText, warnOnce } from "../checks.js";
+import { RECORD_NAME } from "./files.js";
 import { refuseHiddenLocation } from "./location.js";
 import { allowPeeks } from "./peek.js";
 import { createPrivately, publicRoles } from "./postgres-access.js";
 import { Batches } from "./postgres-batches.js";
 import { CallRunner, ON_PRIMARY, READ_ONLY_CODES, SHOW_WARNINGS, asBuffer } from "./postgres-calls.js";
 import { abandon, cancelIfAbandoned, countCanceledCommits, failIfCanceled } from "./postgres-cancel.js";
-import { queryNamed } from "./postgres-named.js";
+import { isOriginalPool, queryNamed } from "./postgres-named.js";
+import { queryScript } from "./postgres-script.js";
 import { Queue } from "../collections/queue.js";
-import { SetupError } from "./store.js";
-/** @import { CreateAndPeek } from "./peek.js" */
-/** @import { Call } from "./postgres-calls.js" */
+import { ID_FOLDER, ID_NAME, SetupError } from "./store.js";
+/** @import { CreateAndPeek, ListAndPeek } from "./peek.js" */
+/** @import { Call, Statement } from "./postgres-calls.js" */
 /** @import { Bucket, ReadOnlyBucket } from "./store.js" */
 
 /**
@@ -69,7 +71,10 @@ export function postgresBucket(pool, options = {}) {
   const { prefix, table } = checkArguments(pool, options), quoted = `"${table.replace(".", '"."')}"`, sql = statements(quoted);
   guardPool(pool);
   countCanceledCommits(pool);
-  const runner = new CallRunner(quoted, (text, ...values) => queryNow(pool, text, [prefix, ...values], { named: true }));
+  const withPrefix = (/** @type {Statement} */ { text, values }) => ({ text, values: [prefix, ...values] });
+  const runner = new CallRunner(quoted, (statement, next) => queryNow(pool, () => (
+    next ? queryScript(pool, withPrefix(statement), withPrefix(next)) : queryNamed(pool, statement.text, [prefix, ...statement.values])
+  )));
   const batches = new Batches(runner, (use) => inTurn(pool, use));
 
   /** @type {Promise<void> | undefined} */
@@ -81,25 +86,41 @@ export function postgresBucket(pool, options = {}) {
   const run = (/** @type {Call} */ call) => whenPrepared().then(() => batches.run(call));
 
   /** @type {CreateAndPeek} */
-  async function createAndPeek(folder, name, data, other) {
-    const [peeked] = await run({ op: "create", folder, name, data: data instanceof Uint8Array ? data : Buffer.from(data), other });
-    if (peeked) return { created: true, peeked: peeked.length ? peeked : undefined };
+  async function createAndPeek(folder, name, data, other = "", { first, looksAfter } = {}) {
+    const { values: [peeked], lookups: [listing, id] = [] } = await run({
+      op: "create", folder, name, data: data instanceof Uint8Array ? data : Buffer.from(data), other,
+      first: first && { op: "create", folder, ...first },
+      lookups: looksAfter && isOriginalPool(pool) ? [{ op: "list", folder }, { op: "read", folder: ID_FOLDER, name: ID_NAME }] : undefined,
+    });
+    const after = listing && { files: listing.values.map(String), storeID: id.tooLarge ? undefined : id.values[0] };
+    if (peeked) return { created: true, peeked: peeked.length ? peeked : undefined, after };
     // The file exists, but its create may have been canceled before a standby had it. Wait for the standbys, since the caller relies on it.
     await query(pool, sql.flush);
     return { created: false };
   }
 
+  /** @type {ListAndPeek} */
+  async function listAndPeek(folder) {
+    const { values } = await run({ op: "list", folder, other: RECORD_NAME.source }), contents = new Map();
+    const files = values.map((value) => {
+      const end = value.indexOf(0), name = String(end < 0 ? value : value.subarray(0, end));
+      if (end >= 0) contents.set(name, value.subarray(end + 1));
+      return name;
+    });
+    return { files, contents };
+  }
+
   /** @type {Bucket} */
   const bucket = {
     location: `${table}/${prefix}`,
-    create: async (folder, name, data) => (await createAndPeek(folder, name, data, "")).created,
-    read: async (folder, name) => (await run({ op: "read", folder, name }))[0],
-    list: async (folder) => (await run({ op: "list", folder })).map(String),
+    create: async (folder, name, data) => (await createAndPeek(folder, name, data)).created,
+    read: async (folder, name) => (await run({ op: "read", folder, name })).values[0],
+    list: async (folder) => (await run({ op: "list", folder })).values.map(String),
     delete: async (folder, name) => void await run({ op: "delete", folder, name }),
     folders: () => whenPrepared().then(() => query(pool, sql.folders + ON_PRIMARY, [prefix])).then((rows) => rows.map((row) => row.folder)),
     readOnly: readOnlyBucket(sql, (text, ...values) => query(pool, text, [prefix, ...values])), // `run` would create the table
   };
-  allowPeeks(bucket, createAndPeek);
+  allowPeeks(bucket, createAndPeek, listAndPeek);
   return refuseHiddenLocation(prefix, bucket);
 }
 
@@ -209,7 +230,7 @@ function guardPool(pool) {
  * Waits for a turn in the pool's queue, runs a statement, and returns its rows.
  * @param {PostgresPool} pool @param {string} text @param {unknown[]} [values]
  */
-const query = (pool, text, values = []) => inTurn(pool, () => queryNow(pool, text, values));
+const query = (pool, text, values = []) => inTurn(pool, () => queryNow(pool, () => pool.query(text, values)));
 
 /**
  * Calls `use` when the pool has a connection for it, or at once if the pool has no StatementQueue, and returns the result.
@@ -217,14 +238,14 @@ const query = (pool, text, values = []) => inTurn(pool, () => queryNow(pool, tex
  */
 const inTurn = (pool, use) => statementQueues.get(pool)?.run(use) ?? use();
 
-/** @param {PostgresPool} pool @param {string} text @param {unknown[]} values */
-async function queryNow(pool, text, values, { named = false } = {}) {
+/** @param {PostgresPool} pool @param {() => Promise<{ rows: any[] }>} send */
+async function queryNow(pool, send) {
   // Allow one retry after a read-only error for each idle connection, and one more. A Pool of pg closes a connection whose statement has
   // failed, and after a switchover all of its connections may lead to a standby.
   const maxDiscarded = (Object(pool).idleCount ?? 0) + 1;
   for (let failures = 0, discarded = 0; ;) {
     try {
-      const { rows } = await failIfCanceled(pool, () => named ? queryNamed(pool, text, values) : pool.query(text, values));
+      const { rows } = await failIfCanceled(pool, send);
       if (!Array.isArray(rows)) throw new SetupError("the pool's query returned no rows; make it resolve to { rows }, as pg does");
       return rows;
     } catch (cause) {

@@ -10,6 +10,7 @@ import { checkBase, checkState } from "./lost.js";
 import { createAndPeek } from "./peek.js";
 import { CHECKSUM_SIZE, SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
 /** @import { StoredOutbox, StoredSenders } from "../posts/posts.js" */
+/** @import { Listing } from "./peek.js" */
 /** @import { Alarm, StoredRecord } from "./record.js" */
 /** @import { Rope } from "./rope.js" */
 
@@ -51,6 +52,8 @@ import { CHECKSUM_SIZE, SEAL, STATE, decodeRecord, encodeRecord } from "./record
 /** @typedef {{ number: number, base: number }} Version the number of a state, and that of its base if it is a delta. 0 means none */
 
 /** @typedef {Pick<State, "requests" | "outbox" | "senders" | "kind">} Remains the parts of a state that outlive its deletion. `kind` stays only with unsent posts */
+
+/** @typedef {{ record: Buffer, base: number, name?: string }} Pending a record to create, after the file with the room's new name if it has one */
 
 export { newestNameFile, recordName, recordNumbers };
 
@@ -96,9 +99,12 @@ function failAsDamaged(folder, number) {
   throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
 }
 
-/** Returns a record unless it is missing. It does not expand a delta. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
-export async function readRecord(bucket, folder, number) {
-  const data = await bucket.read(folder, recordName(number));
+/**
+ * Returns a record unless it is missing. It does not expand a delta.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number @param {Buffer} [known] its file, if that was read already
+ */
+export async function readRecord(bucket, folder, number, known) {
+  const data = known ?? await bucket.read(folder, recordName(number));
   return data && (decodeRecord(data, folder) ?? failAsDamaged(folder, number));
 }
 
@@ -106,10 +112,11 @@ export async function readRecord(bucket, folder, number) {
  * Like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
  * meanwhile, and throws if the base is lost.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number
- * @param {number} newest the highest record number that the caller knows @returns {Promise<StoredRecord | undefined>}
+ * @param {number} newest the highest record number that the caller knows @param {Buffer} [known] as for `readRecord`
+ * @returns {Promise<StoredRecord | undefined>}
  */
-export async function readExpanded(bucket, folder, number, newest = number) {
-  const record = await readRecord(bucket, folder, number), delta = record?.delta;
+export async function readExpanded(bucket, folder, number, newest = number, known = undefined) {
+  const record = await readRecord(bucket, folder, number, known), delta = record?.delta;
   if (!delta) return record;
 
   const base = await bucket.read(folder, recordName(delta.base));
@@ -177,10 +184,17 @@ async function markedID(bucket) {
 /** @param {State} state @returns {Remains} */
 const remainsOf = ({ requests, outbox, senders, kind }) => ({ ...requests && { requests }, ...outbox && { outbox }, ...senders && { senders }, ...kind && { kind } });
 
-/** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
-export async function isStored(bucket, room) {
-  const files = await bucket.list(folderName(room));
-  return recordNumbers(files).length > 0 || files.some((file) => isNameFile(file) || isMarker(file));
+/** Reports whether a room was ever opened, even if it was deleted since. @param {string[]} files those of its folder */
+export const isStored = (files) => recordNumbers(files).length > 0 || files.some((file) => isNameFile(file) || isMarker(file));
+
+/**
+ * Returns the result of a call to the store once a concurrent step has ended too. That step's error takes precedence.
+ * @template T @param {unknown} step @param {Promise<T>} call
+ */
+export async function alongside(step, call) {
+  await Promise.allSettled([step, call]);
+  await step;
+  return call;
 }
 
 /**
@@ -189,11 +203,24 @@ export async function isStored(bucket, room) {
  * @param {Bucket} bucket @param {string} room the value of `room.id` @param {bigint} epoch
  * @returns {Promise<{ writer: Writer, state: State }>}
  */
-export async function openStore(bucket, room, epoch) {
-  const folder = folderName(room);
+export function openStore(bucket, room, epoch) {
+  return openListed(bucket, room, epoch, {});
+}
+
+/**
+ * Acts like `openStore`.
+ * @param {Bucket} bucket @param {string} room @param {bigint} epoch
+ * @param {object} how
+ * @param {Listing} [how.listing] saves the first calls. It may be of any age, because a backend could pause after them anyway
+ * @param {(storeID?: Buffer) => Promise<void>} [how.confirm] checks the store with each further listing. It gets store/id if that was read
+ * @returns {Promise<{ writer: Writer, state: State }>}
+ */
+export async function openListed(bucket, room, epoch, { listing, confirm }) {
+  const folder = folderName(room), list = () => alongside(confirm?.(), bucket.list(folder));
   for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
-    const before = await bucket.list(folder), nameFile = newestNameFile(before);
-    const last = recordNumbers(before).at(-1) ?? 0, newest = last ? await readExpanded(bucket, folder, last) : { kind: SEAL, epoch, previous: 0, state: {} };
+    const { files: before, contents } = listing && !attempt ? listing : { files: await list() };
+    const nameFile = newestNameFile(before), last = recordNumbers(before).at(-1) ?? 0, known = contents?.get(recordName(last));
+    const newest = last ? await readExpanded(bucket, folder, last, last, known) : { kind: SEAL, epoch, previous: 0, state: {} };
     if (!newest) continue;
     if (newest.epoch > epoch) throw new FencedError(folder, newest.epoch);
     if (!await checkState(bucket, folder, before, newest)) continue;
@@ -202,11 +229,14 @@ export async function openStore(bucket, room, epoch) {
     const current = newest.kind === SEAL ? newest.previous : last;
     const remains = current ? {} : remainsOf(newest.state); // those of a deleted room pass from seal to seal
     const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16), ...remains }) };
-    const { created, peeked } = await createAndPeek(bucket, folder, seal.name, seal.data, nameFile);
+    // The listing must follow the test of an unchecked bucket, and unsent posts are the game's data.
+    const looksAfter = checked.has(bucket) && !remains.outbox;
+    const { created, peeked, after } = await createAndPeek(bucket, folder, seal.name, seal.data, nameFile, { looksAfter });
     if (!created) continue;
     // Equal bytes could pass for a retry of the first write.
     const overwrites = !checked.has(bucket) && await bucket.create(folder, seal.name, encodeRecord(SEAL, epoch, current, {}));
-    const files = await bucket.list(folder), older = recordNumbers(files);
+    if (after) await confirm?.(after.storeID);
+    const files = after?.files ?? await list(), older = recordNumbers(files);
     const highest = older.pop();
     // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
     if (highest !== last + 1) continue;
@@ -240,7 +270,7 @@ export class Writer {
   /** The number of the room's marker, or 0. */
   #marked;
   #busy = false;
-  /** The record that a failed `create` may have written. @type {{ record: Buffer, base: number } | undefined} */
+  /** The record that a failed `create` may have written. @type {Pending | undefined} */
   #pending;
   #encoder = new StateEncoder();
   #deleting = false;
@@ -280,9 +310,9 @@ export class Writer {
   commit(state) {
     return this.#exclusively("commit", async () => {
       if (this.#deleting) throw new Error(`commit ${this.#folder}: the room was deleted; open it again`);
-      if (state.name && this.#takesName(state.name)) await this.#createName(state.name); // first, so that a crash never leaves the content without it
       await this.#finishPending();
-      this.#pending = this.#encoder.encode(this.#numbers.next, this.#epoch, this.#numbers.current.number, state);
+      const name = state.name && this.#takesName(state.name) ? String(checkText("name", state.name, 1, MAX_NAME)) : undefined;
+      this.#pending = { ...this.#encoder.encode(this.#numbers.next, this.#epoch, this.#numbers.current.number, state), name };
       await this.#create(this.#pending);
       if (!this.#marked) await this.#createMarker();
     });
@@ -355,23 +385,22 @@ export class Writer {
     return !this.#name || name !== this.#name && `room-${this.#name}` === this.#folder;
   }
 
-  /** @param {string} name */
-  async #createName(name) {
-    const file = this.#seal.name === recordName(1) ? NAME_FILE : `${NAME_FILE}-${this.#seal.name}`;
-    await this.#bucket.create(this.#folder, file, checkText("name", name, 1, MAX_NAME));
-    this.#name = name;
+  get #nameFile() {
+    return this.#seal.name === recordName(1) ? NAME_FILE : `${NAME_FILE}-${this.#seal.name}`;
   }
 
-  /** @param {{ record: Buffer, base: number }} pending */
-  async #create({ record, base }) {
+  /** @param {Pending} pending */
+  async #create({ record, base, name }) {
     const bucket = this.#bucket, folder = this.#folder, { next, current, previous } = this.#numbers;
     // Deleting first keeps the deletions in order, and leaves no third state after a crash.
     if (previous.number && previous.number !== current.base) await bucket.delete(folder, recordName(previous.number));
-    const { created, peeked } = await createAndPeek(bucket, folder, recordName(next), record, this.#seal.name);
+    const extras = name ? { first: { name: this.#nameFile, data: Buffer.from(name) } } : undefined; // a crash must not leave the content without it
+    const { created, peeked } = await createAndPeek(bucket, folder, recordName(next), record, this.#seal.name, extras);
     const stored = created || (await bucket.read(folder, recordName(next)))?.equals(record);
     // The number may have been free only because a later writer has deleted the seal there.
     if (!stored || !(peeked ?? await bucket.read(folder, this.#seal.name))?.equals(this.#seal.data)) throw new FencedError(folder);
     this.#numbers = { next: next + 1, current: { number: next, base }, previous: current };
+    this.#name = name ?? this.#name;
     this.#pending = undefined;
     if (previous.base && previous.base !== current.base) retire(bucket, folder, previous.base);
   }

@@ -57,10 +57,10 @@ function countWrite(data) {
 
 /** @param {Bucket} bucket @returns {Bucket} */
 function counting(bucket) {
-  /** @type {(folder: string, name: string, data: Buffer, other?: string) => ReturnType<typeof createAndPeek>} */
-  const create = (folder, name, data, other) => {
+  /** @type {(folder: string, name: string, data: Buffer, ...more: any[]) => ReturnType<typeof createAndPeek>} */
+  const create = (folder, name, data, ...more) => {
     countWrite(data);
-    return createAndPeek(bucket, folder, name, data, other);
+    return createAndPeek(bucket, folder, name, data, ...more);
   };
   /** @type {Bucket} */
   const wrapper = { ...bucket, create: async (folder, name, data) => (await create(folder, name, data)).created };

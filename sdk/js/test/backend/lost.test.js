@@ -18,7 +18,7 @@ for (const { what, files, lost } of JSON.parse(readFileSync(new URL("../../../st
   test(`${what} ${lost ? "fails to open" : "opens"}`, async () => {
     const stored = new Map(Object.entries(files).map(([name, kind]) => [name, RECORDS[kind] ?? Buffer.from("match")])), bucket = memoryBucket(stored);
     for (const load of [() => readRoom(bucket, "5"), () => openStore(bucket, "5", 8n)]) await (lost ? assert.rejects(load, LOST) : load());
-    assert.ok(await isStored(bucket, "5"));
+    assert.ok(await isStored(await bucket.list("room-5")));
     if (lost) assert.deepEqual([...stored.keys()], Object.keys(files));
   });
 }

@@ -21,9 +21,9 @@ export declare class StoreIdentity {
     /**
      * Reads the file store/id, and throws if the bucket is another store or a closed one. A changed ID passes if the store still has a known
      * room. If the file is missing from a store that shows earlier use, it writes the file again.
-     * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened
+     * @param {CheckedBucket} bucket @param {string} [room] the room that is about to be opened @param {Buffer} [known] the file, if it was just read
      */
-    confirm(bucket: CheckedBucket, room?: string): Promise<void>;
+    confirm(bucket: CheckedBucket, room?: string, known?: Buffer): Promise<void>;
 }
 /**
  * Returns the epoch of the last backend that has opened a room and found or committed content there. It returns 0 if the room is

@@ -5,6 +5,7 @@ import type { Bucket } from "../store/store.js";
 /** @import { Log } from "../backend.js" */
 /** @import { CallKind } from "./health.js" */
 /** @import { CheckedBucket } from "./identity.js" */
+/** @import { Extras } from "../store/peek.js" */
 /** @import { Bucket } from "../store/store.js" */
 export { DEGRADED, FAILED } from "./health.js";
 export type CheckCall = {
@@ -62,9 +63,9 @@ export declare class StoreMonitor implements Bucket {
     /**
      * Throws if the bucket is no longer the store with which the backend started, or cannot be read, and then also requests an early check
      * that writes a file. Call it before opening a room.
-     * @param {string} [room]
+     * @param {string} [room] @param {Buffer} [storeID] the file store/id, if it was just read
      */
-    confirmID(room?: string): Promise<void>;
+    confirmID(room?: string, storeID?: Buffer): Promise<void>;
     /** Checks the store's ID and its generation concurrently, for a room that is being loaded. @param {string} room */
     confirmLoad(room: string): Promise<void>;
     /**
@@ -75,9 +76,9 @@ export declare class StoreMonitor implements Bucket {
     /**
      * Confirms the store's ID before a room's first state is written, and throws a failure as an error of the bucket. Below a mount that was
      * lost during the load, that state would look like an intact room.
-     * @param {string} room
+     * @param {string} room @param {Buffer} [storeID] as for `confirmID`
      */
-    confirmNewRoom(room: string): Promise<void>;
+    confirmNewRoom(room: string, storeID?: Buffer): Promise<void>;
     /**
      * Answers a node that asks which rooms the store has. It returns a copy of the list with each room's stored epoch, or 0 for a missing
      * room, and returns undefined if the store fails. An empty list, which a node of 0.8.0 may send, gets no answer.

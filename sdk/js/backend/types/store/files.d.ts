@@ -1,5 +1,7 @@
 /** @param {number} number */
 export declare const recordName: (number: number) => string;
+/** Matches the name of a record, in JavaScript and in PostgreSQL. */
+export declare const RECORD_NAME: RegExp;
 /** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
 export declare const recordNumbers: (files: string[]) => number[];
 /** @param {string} file */

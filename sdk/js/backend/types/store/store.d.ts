@@ -1,5 +1,6 @@
 import { newestNameFile, recordName, recordNumbers } from "./files.js";
 import type { StoredOutbox, StoredSenders } from "../posts/posts.js";
+import type { Listing } from "./peek.js";
 import type { Alarm, StoredRecord } from "./record.js";
 import type { Rope } from "./rope.js";
 export type Bucket = {
@@ -90,7 +91,13 @@ export type Version = {
     base: number;
 };
 export type Remains = Pick<State, "requests" | "outbox" | "senders" | "kind">;
+export type Pending = {
+    record: Buffer;
+    base: number;
+    name?: string;
+};
 /** @import { StoredOutbox, StoredSenders } from "../posts/posts.js" */
+/** @import { Listing } from "./peek.js" */
 /** @import { Alarm, StoredRecord } from "./record.js" */
 /** @import { Rope } from "./rope.js" */
 /**
@@ -124,6 +131,7 @@ export type Remains = Pick<State, "requests" | "outbox" | "senders" | "kind">;
 /** @typedef {Omit<State, "content"> & { content?: Uint8Array | Rope }} NewState a State to write. With a Rope, only its changes are written */
 /** @typedef {{ number: number, base: number }} Version the number of a state, and that of its base if it is a delta. 0 means none */
 /** @typedef {Pick<State, "requests" | "outbox" | "senders" | "kind">} Remains the parts of a state that outlive its deletion. `kind` stays only with unsent posts */
+/** @typedef {{ record: Buffer, base: number, name?: string }} Pending a record to create, after the file with the room's new name if it has one */
 export { newestNameFile, recordName, recordNumbers };
 export declare const MAX_NAME = 64;
 /** The content that distinguishes a deleted room from one without a commit. */
@@ -141,15 +149,19 @@ export declare class FencedError extends Error {
 }
 /** @param {string} room */
 export declare function folderName(room: string): string;
-/** Returns a record unless it is missing. It does not expand a delta. @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number */
-export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number): Promise<StoredRecord | undefined>;
+/**
+ * Returns a record unless it is missing. It does not expand a delta.
+ * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number @param {Buffer} [known] its file, if that was read already
+ */
+export declare function readRecord(bucket: ReadOnlyBucket, folder: string, number: number, known?: Buffer): Promise<StoredRecord | undefined>;
 /**
  * Like `readRecord`, but also reads a delta's base, and returns the whole state. It returns undefined if a writer has deleted the base
  * meanwhile, and throws if the base is lost.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {number} number
- * @param {number} newest the highest record number that the caller knows @returns {Promise<StoredRecord | undefined>}
+ * @param {number} newest the highest record number that the caller knows @param {Buffer} [known] as for `readRecord`
+ * @returns {Promise<StoredRecord | undefined>}
  */
-export declare function readExpanded(bucket: ReadOnlyBucket, folder: string, number: number, newest?: number): Promise<StoredRecord | undefined>;
+export declare function readExpanded(bucket: ReadOnlyBucket, folder: string, number: number, newest?: number, known?: Buffer): Promise<StoredRecord | undefined>;
 /**
  * Returns the room's name, unless it has none or a deletion has removed it.
  * @param {ReadOnlyBucket} bucket @param {string} folder @param {string[]} files @param {Buffer} [known] the newest name file, if it was read already
@@ -166,8 +178,13 @@ export declare class SetupError extends Error {
 }
 /** Verifies that a bucket can be read, written and listed, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
 export declare function checkStore(bucket: Bucket): Promise<number>;
-/** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
-export declare function isStored(bucket: Bucket, room: string): Promise<boolean>;
+/** Reports whether a room was ever opened, even if it was deleted since. @param {string[]} files those of its folder */
+export declare const isStored: (files: string[]) => boolean;
+/**
+ * Returns the result of a call to the store once a concurrent step has ended too. That step's error takes precedence.
+ * @template T @param {unknown} step @param {Promise<T>} call
+ */
+export declare function alongside<T>(step: unknown, call: Promise<T>): Promise<T>;
 /**
  * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
  * It throws a FencedError if the room was opened with a higher epoch, and another error if its last commit is missing.
@@ -175,6 +192,21 @@ export declare function isStored(bucket: Bucket, room: string): Promise<boolean>
  * @returns {Promise<{ writer: Writer, state: State }>}
  */
 export declare function openStore(bucket: Bucket, room: string, epoch: bigint): Promise<{
+    writer: Writer;
+    state: State;
+}>;
+/**
+ * Acts like `openStore`.
+ * @param {Bucket} bucket @param {string} room @param {bigint} epoch
+ * @param {object} how
+ * @param {Listing} [how.listing] saves the first calls. It may be of any age, because a backend could pause after them anyway
+ * @param {(storeID?: Buffer) => Promise<void>} [how.confirm] checks the store with each further listing. It gets store/id if that was read
+ * @returns {Promise<{ writer: Writer, state: State }>}
+ */
+export declare function openListed(bucket: Bucket, room: string, epoch: bigint, { listing, confirm }: {
+    listing?: Listing;
+    confirm?: (storeID?: Buffer) => Promise<void>;
+}): Promise<{
     writer: Writer;
     state: State;
 }>;
