@@ -51,7 +51,7 @@ var jsMutants = []mutant{
 	},
 	{"JS: a task's work waits for the commit", "sdk/js/rooms/server/tasks/runner.js", "!await room.committed()", "!await true", "slow/typed-crash", "every result"},
 	{"JS: an optimistic room's replies wait for the commit", "sdk/js/rooms/server/views/optimistic.js", "!replies?.length && !this.#lastUnanswered.has(session)", "true", "slow/typed-crash", "results are exact"},
-	{"JS: an optimistic room's life waits for the commit", "sdk/js/rooms/server/views/optimistic.js", "#held = new Set();", "#held;", "rooms/optimistic", "neither its life"},
+	{"JS: an optimistic room's life waits for the commit", "sdk/js/rooms/server/views/optimistic.js", "wasStored ? undefined : new Set()", "undefined", "rooms/optimistic", "neither its life"},
 }
 
 // checkJS runs the mutant's tests in a copy of the JavaScript SDK. They must pass without the mutation, and fail with it.

@@ -83,6 +83,7 @@ export class Host {
     const views = new ViewRunner({ room, kind, instance, context });
     const publisher = new Publisher({
       room, kind, views, life: record.incarnation,
+      wasStored: Boolean(room.saved) && record.phase === "present" && !record.isMigrated,
       onShown: (changes) => this.audience?.show(changes),
     }, snapshotOf(record, alarm));
     const executor = new Executor({ room, kind, instance, context, record, alarm, publisher, functionTimeout, maxMessage }, {

@@ -8,19 +8,20 @@
  */
 export class OptimisticUpdates {
   /**
-   * The changes that wait for the first commit of this load in which the room exists, or undefined after it. That commit stores the
-   * room's incarnation, creation and migration, none of which a client could recover from losing.
+   * The changes that wait until the store has the room's incarnation, creation and migration, or undefined from then on. A client could
+   * not recover from losing any of them.
    * @type {Set<Change> | undefined}
    */
-  #held = new Set();
+  #held;
   /** The changes whose replies wait for their commit. @type {WeakSet<Change>} */
   #unanswered = new WeakSet();
   /** Each session's newest such change, which a later sync must not overtake. @type {WeakMap<Session, Change>} */
   #lastUnanswered = new WeakMap();
   #shown;
 
-  /** @param {Snapshot} loaded */
-  constructor(loaded) {
+  /** @param {Snapshot} loaded @param {boolean} wasStored whether the store has all three already */
+  constructor(loaded, wasStored) {
+    this.#held = wasStored ? undefined : new Set();
     this.#shown = loaded;
   }
 

@@ -46,6 +46,7 @@ import { NO_UPDATE, Views } from "./views.js";
  * @property {Kind} kind
  * @property {ViewRunner} views
  * @property {string} life the room's incarnation
+ * @property {boolean} wasStored whether the room exists in the store, with its class's version
  * @property {(changes: Change[]) => void} onShown gets the changes of each flush, after the players
  */
 /** @typedef {{ snapshot: Snapshot, isTick: boolean, isDeleted: boolean, sender: Sender }} Round */
@@ -92,7 +93,7 @@ export class Publisher {
     this.committed = loaded;
     this.#shown = loaded;
     this.#needs = needs;
-    this.#optimistic = needs.kind.isOptimistic ? new OptimisticUpdates(loaded) : undefined;
+    this.#optimistic = needs.kind.isOptimistic ? new OptimisticUpdates(loaded, needs.wasStored) : undefined;
   }
 
   /** Whether an optimistic room still waits for its first commit before it sends anything. */

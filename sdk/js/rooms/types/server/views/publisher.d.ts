@@ -76,6 +76,10 @@ export type Needs = {
      */
     life: string;
     /**
+     * whether the room exists in the store, with its class's version
+     */
+    wasStored: boolean;
+    /**
      * gets the changes of each flush, after the players
      */
     onShown: (changes: Change[]) => void;
