@@ -5,6 +5,7 @@ import { CommitSchedule, SAVE_INTERVAL_MS } from "./schedule.js";
 import { CAUSES } from "../room/stalls.js";
 import { sameAlarm } from "./stored.js";
 import { nthPause } from "../pacing/backoff.js";
+import { alongside } from "../store/store.js";
 /** @import { RoomState, Task } from "../room/room.js" */
 /** @import { Router } from "../router.js" */
 /** @import { SessionState } from "../sessions/session.js" */
@@ -372,8 +373,9 @@ export class Committer {
 
   /** @param {Commit} commit */
   async #write({ state }) {
-    await this.#pinFor(state);
-    await this.#stored.writer.commit(state);
+    const { writer } = this.#stored, pinned = this.#pinFor(state);
+    await (writer.opened ? pinned : alongside(pinned, writer.seal())); // a new room's seal needs no reminder
+    await writer.commit(state);
   }
 
   /** If a state has a new alarm or unsent posts, waits until the cluster has a reminder that would load the room after a crash. @param {State} state */

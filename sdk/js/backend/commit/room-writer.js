@@ -84,6 +84,11 @@ export class RoomWriter {
     }
   }
 
+  /** Fences the earlier backends of a room that the store lacks, which its first commit would do otherwise. */
+  seal() {
+    return this.#write(async () => {});
+  }
+
   /** @param {NewState} state */
   commit(state) {
     return this.#write((writer) => writer.commit(state));

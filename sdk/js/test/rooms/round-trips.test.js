@@ -94,6 +94,11 @@ test("a new room shows its first view after three round trips", async (t) => {
   assert.equal(await new Visit(t, "test").load(Counter), 3 * TRIP_MS);
 });
 
+test("the first match takes one round trip for its matchmaker, and two and a reminder for its room", async (t) => {
+  assert.equal(await new Visit(t, "test-match").load(Arena), TRIP_MS);
+  assert.equal(await new Visit(t, "test:m-0123456789ab").load(Arena), 2 * TRIP_MS + RAFT_MS);
+});
+
 for (const [Class, trips] of [[Counter, 3], [Arena, 2]]) {
   test(`a stored ${Class.name} shows its view ${trips} round trips after a crash, and needs at most one more to move`, async (t) => {
     const visit = new Visit(t, "test");

@@ -30,6 +30,8 @@ export declare class RoomWriter {
      * @param {AbortSignal} signal aborts when the room leaves
      */
     openWithRetries(signal: AbortSignal): Promise<State>;
+    /** Fences the earlier backends of a room that the store lacks, which its first commit would do otherwise. */
+    seal(): Promise<void>;
     /** @param {NewState} state */
     commit(state: NewState): Promise<void>;
     /**
