@@ -135,7 +135,7 @@ export function openFailoverPool(driver, { servers, target, timeoutMs }, config)
     }
   }
 
-  const spares = endpoints.map((endpoint) => new Spares(() => /** @type {any} */ (new Client(endpoint))));
+  const spares = endpoints.map((endpoint) => new Spares(() => /** @type {any} */ (new Client(endpoint)), timeoutMs));
   let mostClients = 1;
 
   /** The pool calls this with `new`. */

@@ -7,8 +7,9 @@
 
 /** How long a host that has not responded keeps its precedence. A probe takes up to 8 round trips. */
 const HEAD_START_MS = 3000;
-/** While a search waits for one host, it probes the others at this interval, because one of them may be promoted. */
+/** While a search waits for one host, it probes the others at this interval, because one of them may return. */
 const PROBE_INTERVAL_MS = 1000;
+/** The interval for a standby, which may be promoted, and whose probes share a connection. */
 const POLL_MS = 250;
 
 /** The values of target_session_attrs, each with the requirement of every pass over the hosts. @type {Record<string, Requirement[]>} */
@@ -60,7 +61,7 @@ export class Host {
   }
 
   get isProbeDue() {
-    return !this.endsSearch && performance.now() - this.#probedAt >= PROBE_INTERVAL_MS;
+    return !this.endsSearch && performance.now() - this.#probedAt >= (this.result?.session?.standby ? POLL_MS : PROBE_INTERVAL_MS);
   }
 
   probe() {

@@ -1,7 +1,7 @@
 // Connections that are opened to a standby while there is no primary. They survive its promotion, and each saves a waiting statement the
 // seven round trips of a login.
 
-/** How long spares outlast the last search that has failed. */
+/** How long spares wait for the next search. */
 const SPARE_MS = 5000;
 
 /** @typedef {{ open(): Promise<unknown>, end(): unknown, ref?(): void, unref?(): void, on(event: "error", listener: () => void): unknown }} Spare */
@@ -9,21 +9,23 @@ const SPARE_MS = 5000;
 /** The spare connections to one host. @template {Spare} Client */
 export class Spares {
   #create;
+  #lifetimeMs;
   /** @type {Set<Client>} */
   #clients = new Set();
   /** @type {NodeJS.Timeout | undefined} */
   #expiry;
 
-  /** @param {() => Client} create */
-  constructor(create) {
+  /** @param {() => Client} create @param {number} searchMs how long a search can wait for a host that does not respond */
+  constructor(create, searchMs) {
     this.#create = create;
+    this.#lifetimeMs = SPARE_MS + searchMs;
   }
 
   /** @param {number} count */
   fill(count) {
     while (this.#clients.size < count) this.#add(this.#create());
     clearTimeout(this.#expiry);
-    this.#expiry = setTimeout(() => this.#clients.forEach((client) => this.#discard(client)), SPARE_MS).unref();
+    this.#expiry = setTimeout(() => this.#clients.forEach((client) => this.#discard(client)), this.#lifetimeMs).unref();
   }
 
   /** Returns a client, which may still be logging in, or undefined if there is none. */

@@ -5,9 +5,12 @@ import { EventEmitter } from "node:events";
 import { test } from "node:test";
 import { openFailoverPool } from "../../backend/store/postgres-failover.js";
 import { until } from "../clock.js";
+import { delay } from "../stores.js";
+
+const TIMEOUT_MS = 5000;
 
 /** Returns a pool for two standbys, and the connections that its probes and the pool itself have opened to the second. */
-function openOnStandbys() {
+function openOnStandbys({ isFirstDead = false } = {}) {
   const standbys = new Set(["first", "second"]), probes = [], pooled = [];
 
   class Client extends EventEmitter {
@@ -20,6 +23,7 @@ function openOnStandbys() {
     }
 
     async connect() {
+      if (isFirstDead && this.host === "first") throw await delay(TIMEOUT_MS).then(() => new Error("timeout expired"));
       this.isOpen = true;
     }
 
@@ -51,7 +55,7 @@ function openOnStandbys() {
   }
 
   const servers = [...standbys].map((host) => ({ host, port: 5432, sslChoices: [false] }));
-  const { connect } = openFailoverPool({ Pool, Client }, { servers, target: "read-write", timeoutMs: 5000 }, {});
+  const { connect } = openFailoverPool({ Pool, Client }, { servers, target: "read-write", timeoutMs: TIMEOUT_MS }, {});
   return { connect, standbys, probes, pooled };
 }
 
@@ -82,6 +86,16 @@ test("a statement gets a connection that was opened before the promotion", async
   standbys.delete("second");
   assert.equal(await connect(), pooled[1]);
   assert.equal(await connect(), pooled[2]);
+});
+
+test("spare connections outlast a search that waits for a dead primary", async () => {
+  const { connect, standbys, pooled } = openOnStandbys({ isFirstDead: true });
+  let client;
+  const retry = () => connect().then((opened) => client = opened, () => setTimeout(retry, 1000));
+  void retry();
+  setTimeout(() => standbys.delete("second"), 4 * TIMEOUT_MS);
+  await until(() => client);
+  assert.deepEqual(pooled, [client]);
 });
 
 test("unused spare connections are closed", async () => {

@@ -47,7 +47,7 @@ test("a search that waits for a dead host notices a promotion", async () => {
 
   setTimeout(() => servers[1].session = primary, 500);
   const [found, ms] = await search(selector);
-  assert.ok(found === "h2" && ms < 1500, `${found} after ${ms} ms`);
+  assert.ok(found === "h2" && ms < 800, `${found} after ${ms} ms`);
 });
 
 test("after a switchover, the former primary's restart does not delay the choice", async () => {
