@@ -53,7 +53,8 @@ type fakeTunnel struct {
 	calls            chan func(tunnel.Sink)
 	done             chan string
 	respondsToProbes bool
-	paused           atomic.Bool // overrides respondsToProbes
+	paused           atomic.Bool   // overrides respondsToProbes
+	exited           chan struct{} // closed when the backend's process exits; nil if that runs on another machine
 	keepIfSilent     func() bool
 	onFrame          func(frame string)
 	onFlush          func()

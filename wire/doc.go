@@ -158,8 +158,8 @@
 //	                  the PostResult of that try. The payload may have up to MaxRegionalPostPayload bytes.
 //	41 Offer          │ payload
 //	                  The sender's MoreFeatures, with the lowest bits first. O sends it directly after its hello,
-//	                  and B as its first frame after Registered. Unknown bits are ignored. O may pad the bits to 8 bytes, and append
-//	                  its cluster's Incarnation.
+//	                  and B as its first frame after Registered. Unknown bits are ignored. After padding the bits to 8 bytes, O may
+//	                  append its cluster's Incarnation, and B its ProcessIdentity: │ pid u32 │ scope 16 │
 //	42 Fetch          │ seq │ index │ size │ payload
 //	                  A part of a request from B to O, or of its response. See "Fetches".
 //
@@ -190,9 +190,10 @@
 // after the last acknowledged message, and B acknowledges and drops duplicates. After a Grace frame, B asks for the new period in every
 // registration.
 //
-// B sends GoAway when it exits, and its rooms move immediately. After O's GoAway, B registers with another node while it keeps the old tunnel
-// open, and ignores the leases that the old tunnel grants. If the other node closes with 1012, those leases are valid again. After any other
-// failure, B closes the old tunnel. A probed node that cannot register B immediately closes with 1012.
+// B sends GoAway when it exits, and its rooms move immediately. They also do if O sees that the process in B's Offer has exited.
+// After O's GoAway, B registers with another node while it keeps the old tunnel open, and ignores the leases that the old tunnel grants. If
+// the other node closes with 1012, those leases are valid again. After any other failure, B closes the old tunnel. A probed node that cannot
+// register B immediately closes with 1012.
 // The index of a Finish frame is one of the steps from [FinishTime] to [FinishBusy]. FinishPaused holds new requests for five seconds.
 //
 // # Rooms and sessions

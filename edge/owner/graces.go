@@ -8,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/base/chans"
+	"github.com/trunkline-edge/trunkline/internal/protocol/crashes"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -24,6 +25,7 @@ type graceKeeper struct {
 	deps          *Deps
 	backends      *backendSet
 	replacements  *replacementSearch
+	crashLog      *crashes.Log
 	isRegistering func(Process) bool // reports whether a registration of the process is being committed
 
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease, or nil
@@ -43,13 +45,14 @@ func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool
 	case lostRooms: // the backend has no rooms left for a grace period to preserve
 		g.markGone(ctx, b, t.Gen)
 	case !g.env.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
-		g.startGrace(b, t.Gen, t.CurrentGrace())
+		g.startGrace(b, t.Gen, t.CurrentGrace(), t)
 	}
 }
 
 // startGrace starts a goroutine that waits for a leader and then for grace, and marks the backend as gone unless it has started to register
-// again. The wait is longer just after this node had no lease, and while a silent backend has no replacement.
-func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration) {
+// again. The wait is longer just after this node had no lease, and while a silent backend has no replacement. There is none if the
+// backend's process has exited. last is the tunnel that has just ended, or nil.
+func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration, last *Tunnel) {
 	// Note how many tunnels have ended, so that this grace period has no effect if another one ends. The period can start just before a
 	// registered tunnel attaches, and the lease from that tunnel would outlast it.
 	ended := b.endedTunnels.Load()
@@ -57,19 +60,52 @@ func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration) 
 	g.env.Go(func(ctx context.Context) {
 		defer b.runningGraces.Add(-1)
 
-		// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
-		if err := g.env.Placer.Barrier(ctx); err != nil {
-			g.env.ReportProposal("start grace", b.App, err, "backend", uint64(b.id))
-			return
+		began := time.Now()
+		expired := g.awaitExit(ctx, last, grace/4)
+		if !expired {
+			expired = g.awaitExpiry(ctx, b, gen, grace, time.Since(began))
 		}
 
-		end := time.Now().Add(grace + g.afterOutage(time.Now()))
-		g.replacements.await(ctx, b, gen)
-		expired := chans.Sleep(ctx, time.Until(end))
+		// After a short wait, the rooms could reach a peer before the report of the crash does, and crash a further backend there.
+		if left := grace - time.Since(began); expired && left > 0 && g.crashLog.MayAffectLoads(b.App, time.Now()) {
+			g.deps.Remote.AwaitCrashReceipts(ctx, left, TunnelID{b.id, gen})
+		}
 		if expired && b.isCurrent(gen) && g.isDisconnected(b) && b.endedTunnels.Load() == ended {
 			g.markGone(ctx, b, gen)
 		}
 	})
+}
+
+// awaitExit reports whether the process of an ended tunnel exits within the timeout. The kernel closes its sockets a moment earlier.
+func (*graceKeeper) awaitExit(ctx context.Context, t *Tunnel, timeout time.Duration) bool {
+	if t == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	hasExited := t.Conn.AwaitExit(ctx)
+	if hasExited {
+		t.logger().Info("a backend's process has exited, so it gets no grace period")
+	}
+	return hasExited
+}
+
+// awaitExpiry waits out a grace period, of which elapsed has already passed. It returns false if the cluster has no leader, or ctx ends.
+func (g *graceKeeper) awaitExpiry(ctx context.Context, b *backend, gen wire.Gen, grace, elapsed time.Duration) bool {
+	// Start the grace period only once the cluster has a leader, because the backend cannot register before then.
+	asked := time.Now()
+	if err := g.env.Placer.Barrier(ctx); err != nil {
+		g.env.ReportProposal("start grace", b.App, err, "backend", uint64(b.id))
+		return false
+	}
+
+	end := time.Now().Add(grace + g.afterOutage(time.Now()))
+	g.replacements.await(ctx, b, gen)
+	// If the leader or the replacement was slow to respond, the same cause may have kept the backend from using the elapsed time.
+	if time.Since(asked) < grace/4 {
+		end = end.Add(-elapsed)
+	}
+	return chans.Sleep(ctx, time.Until(end))
 }
 
 // noteOutage records that this node has no lease, which lengthens the grace periods that start within outageGrace.
@@ -113,7 +149,7 @@ func (g *graceKeeper) StartGracesAfterRestart(entries []placement.Backend) {
 		}
 		b := g.backends.findOrAdd(entry.ID)
 		if b != nil {
-			g.startGrace(b, entry.Gen, b.Grace)
+			g.startGrace(b, entry.Gen, b.Grace, nil)
 		}
 	}
 }
@@ -130,7 +166,7 @@ func (g *graceKeeper) startMissing() {
 			continue
 		}
 		if entry, ok := g.env.LiveBackend(id); ok && entry.Node == g.env.Node {
-			g.startGrace(b, entry.Gen, b.Grace+time.Second) // the extra second gives a newly registered tunnel time to attach
+			g.startGrace(b, entry.Gen, b.Grace+time.Second, nil) // the extra second gives a newly registered tunnel time to attach
 		}
 	}
 }

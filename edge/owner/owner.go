@@ -81,6 +81,8 @@ type Remote interface {
 	AnnounceShutdown(id wire.BackendID)
 	// AnnounceCrash sends all peers a report for their crashes.Log.
 	AnnounceCrash(report crashes.Report)
+	// AwaitCrashReceipts waits until each peer has handled the announced report of a tunnel's end, or for the timeout.
+	AwaitCrashReceipts(ctx context.Context, timeout time.Duration, id TunnelID)
 	// AnnounceForecast replaces a backend's forecast in the crashes.Log of all peers.
 	AnnounceForecast(forecast crashes.Report)
 	// AnnounceTunnelEnd keeps the peers that run 0.8.0 from counting a tunnel's end as a crash on their own.
@@ -175,7 +177,9 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 		limits: newTunnelLimits(&e.Config), authenticatedConns: newAuthenticatedConns(e),
 	}
 	o.replacements = replacementSearch{env: e, rooms: rooms, deps: deps, backends: backends, traitsOf: o.TraitsOf}
-	o.graceKeeper = graceKeeper{env: e, deps: deps, backends: backends, replacements: &o.replacements, isRegistering: o.registrar.isRegistering}
+	o.graceKeeper = graceKeeper{
+		env: e, deps: deps, backends: backends, replacements: &o.replacements, crashLog: &rooms.Crashes, isRegistering: o.registrar.isRegistering,
+	}
 	o.rowKeeper = rowKeeper{env: e, rooms: rooms, deps: deps, tentative: make(map[room.Key]time.Time)}
 	o.mover = mover{
 		env: e, rooms: rooms, deps: deps, backends: backends, hostedRoom: o.HostedRoom,

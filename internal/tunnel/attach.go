@@ -76,7 +76,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 		return nil, err
 	}
 	a.more, a.cluster = theirs&ourOffer, cluster
-	a.sendControl(&wire.Frame{Type: wire.Offer, Payload: ourOffer.Append(nil)})
+	a.sendControl(&wire.Frame{Type: wire.Offer, Payload: wire.AppendBackendOffer(nil, ourOffer, c.ownIdentity())})
 	a.Flush()
 	return a, nil
 }

@@ -19,6 +19,7 @@
 //
 //   - lease.go: the node's leaseGranter and the backend's leaseRenewer.
 //   - grace.go: the grace period within which a lease ends. The graceFitter chooses it (grace_fitter.go).
+//   - exit.go: how the node sees that a backend on its machine has exited.
 //   - finish.go: the backend's requestWait, before it stops or changes its tunnel.
 //   - find_rooms.go: the node's roomSearch in the backend's store.
 //   - nodes.go and probe.go: how a backend chooses its node.

@@ -12,6 +12,7 @@ type native struct {
 	helloSent bool                  // hello is in the batch or has left, so other frames may follow; guarded by the lock of w
 	nodes     nodelist.Subscription // the addresses that the backend was last told; inactive until it asks
 	search    roomSearch            // receives the answers to FindRooms and ProbeStore
+	pid       int                   // 0 unless the backend is a process of this machine; owned by the reader
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {

@@ -85,7 +85,8 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	switch f.Type {
 	case wire.GoAway:
 		sink.Leaving()
-	case wire.Offer: // it follows the registration, whose effects a rejection could not undo
+	case wire.Offer:
+		t.handleOffer(f)
 	case wire.Finish:
 		t.handleFinish(f, sink)
 	case wire.Hold:

@@ -128,6 +128,9 @@ type nativeCalls interface {
 	// IsBlocked reports whether the node has not read from the tunnel for over a second, because it cannot pass on what it has read. The
 	// backend's lease then runs out, and its Stall frames do not arrive.
 	IsBlocked() bool
+	// AwaitExit returns true once the backend's process has exited, or false when the context ends. It returns false immediately unless
+	// the process is known to run on this machine. Call it after Run.
+	AwaitExit(context.Context) bool
 
 	// AnswerPin tells the backend that the reminder for which it has asked with PinReminder is committed. If refusal is not empty, it
 	// sends AlarmRefused with that reason instead.

@@ -2,9 +2,9 @@
 
 import { directoryBucket, serve } from "../../sdk/js/backend/backend.js";
 
-const [nodes, secret, dir, name] = process.argv.slice(2);
+const [nodes, secret, dir, name, grace] = process.argv.slice(2);
 
-await serve({ nodes, secret, name, plain: true, grace: 200, store: directoryBucket(dir) }, {
+await serve({ nodes, secret, name, plain: true, grace: Number(grace) || undefined, store: directoryBucket(dir) }, {
   load: (room) => room.data = Number(room.saved ?? 0),
   message: (room, session) => session.send(`${name} ${++room.data}`),
   save: (room) => String(room.data),

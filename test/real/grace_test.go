@@ -16,17 +16,21 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// graceBackend has the shortest grace period. It answers each message with its name and the room's count of messages.
-type graceBackend struct{ Tunnel, Secret, Dir, Name string }
+// graceBackend answers each message with its name and the room's count of messages.
+type graceBackend struct {
+	Tunnel, Secret, Dir, Name string
+	Grace                     time.Duration
+}
 
 func (b *graceBackend) Run() error {
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
 		Addrs: []string{b.Tunnel}, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, Store: store.Dir(b.Dir),
-		Grace: tunnel.MinGrace, OnAttached: func(string) { harness.Emit(harness.Event{}) },
+		Grace: b.Grace, OnAttached: func(string) { harness.Emit(harness.Event{}) },
 	}, sdk.Handlers{
 		Load: func(r *sdk.Room) error {
 			r.Data, _ = strconv.Atoi(string(r.Saved()))
@@ -49,7 +53,8 @@ func (b graceBackend) start(t *testing.T, language, name string) (p *harness.Pro
 	if b.Name = name; language == "go" {
 		p = harness.StartRole(t, nil, name, &b, func(harness.Event) { attached.Add(true) })
 	} else {
-		p = harness.Start(t, name, exec.Command("node", "grace_backend.mjs", b.Tunnel, b.Secret, b.Dir, name), func(line string) {
+		grace := fmt.Sprint(b.Grace.Milliseconds())
+		p = harness.Start(t, name, exec.Command("node", "grace_backend.mjs", b.Tunnel, b.Secret, b.Dir, name, grace), func(line string) {
 			if line == "{}" {
 				attached.Add(true)
 			}
@@ -59,7 +64,7 @@ func (b graceBackend) start(t *testing.T, language, name string) (p *harness.Pro
 	return p
 }
 
-// The node's own grace period is longer than the test, so only the backend's can move the room.
+// The node's own grace period is longer than the test, so only the backend's can move the room. The proxy hides the exit from the node.
 //
 // Proves rule 20.2.
 func TestShortGraceMovesARoomAfterAKillButNotAfterAPause(t *testing.T) {
@@ -70,7 +75,7 @@ func TestShortGraceMovesARoomAfterAKillButNotAfterAPause(t *testing.T) {
 	for _, language := range []string{"go", "js"} {
 		t.Run(language, func(t *testing.T) {
 			app := harness.NewApp("grace-" + language)
-			backends := graceBackend{Tunnel: node.Tunnel, Secret: app.Secret, Dir: t.TempDir()}
+			backends := graceBackend{Tunnel: faultnet.StartTCPProxy(t, node.Tunnel).Addr, Secret: app.Secret, Dir: t.TempDir(), Grace: tunnel.MinGrace}
 			first := backends.start(t, language, "first")
 			ann := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "arena", Token: app.IssueToken(t, node, "ann")})
 			ann.SendText(t, "shot")
@@ -89,6 +94,9 @@ func TestShortGraceMovesARoomAfterAKillButNotAfterAPause(t *testing.T) {
 				if reply = harness.WaitNext(t, "the spare's reply", &ann.Messages); !strings.HasPrefix(reply, "spare ") {
 					t.Fatalf("received %q", reply)
 				}
+			}
+			if strings.Contains(node.Log(), exitLogLine) {
+				t.Error("the node has watched a process behind a proxy")
 			}
 		})
 	}

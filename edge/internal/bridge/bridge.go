@@ -85,7 +85,8 @@ type Bridge struct {
 	ahead  linksAhead
 
 	// These parts track peers, inbound flows and what waits on them. Each is safe for concurrent use.
-	peersChanged chans.Signal // signaled at each lease change or call of OnNotice
+	peersChanged chans.Signal // signaled at each lease change, receipt or call of OnNotice
+	dueReceipts  sync.Map     // set of each receiptKey that AwaitCrashReceipts waits for
 	inbound      sync.Map     // set of each *Inbound that has not ended
 	postponed    postponed    // the events of flows that wait for this node's lease
 	reopenings   reopenings   // the delay before a broken flow is replaced

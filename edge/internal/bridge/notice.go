@@ -49,7 +49,7 @@ func (b *Bridge) receiveNotice(from wire.LeaseID, notice []byte) {
 // HandleNotice handles a notice from a peer without blocking. It passes notices about crashes to the node's crashes.Log. Any other notice
 // goes to OnNotice, and then wakes the callers of AwaitPeers.
 func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
-	isAboutCrash := len(notice) > 0 && b.handleCrashNotice(notice[0], notice[1:])
+	isAboutCrash := len(notice) > 0 && (b.handleCrashNotice(notice[0], notice[1:]) || b.handleReceipt(from, notice[0], notice[1:]))
 	if !isAboutCrash {
 		b.OnNotice(from, notice)
 		b.peersChanged.Broadcast()

@@ -254,6 +254,16 @@ func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	return c
 }
 
+// MayAffectLoads reports whether the app's pending report can change how its rooms are loaded. That of a first crash cannot, unless it
+// names a room.
+func (l *Log) MayAffectLoads(app wire.AppID, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	a := l.apps[app]
+	return a != nil && (a.size > 0 || len(a.pending) > 1 || now.Sub(a.crashedAt) < TTL)
+}
+
 // Records applies an app's reports whose backends are gone, and returns all of its records.
 func (l *Log) Records(app wire.AppID, now time.Time) (records []Record) {
 	l.mu.Lock()

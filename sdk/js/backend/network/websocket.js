@@ -77,6 +77,11 @@ export class FrameStream extends Duplex {
     socket.on("data", (/** @type {Buffer} */ chunk) => this.#decode(chunk));
   }
 
+  /** @returns {number | undefined} */
+  get localPort() {
+    return /** @type {import("node:net").Socket} */ (this.#socket).localPort;
+  }
+
   /** @param {Buffer} chunk */
   #decode(chunk) {
     let input = this.#unfinished.length ? Buffer.concat([this.#unfinished, chunk]) : chunk;

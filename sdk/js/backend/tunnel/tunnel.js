@@ -6,6 +6,7 @@ import {
 import { CloseError } from "../checks.js";
 import { GraceFitter } from "./grace.js";
 import { leaseWithin, now } from "./lease.js";
+import { encodeOffer } from "./offer.js";
 import { StaleFilter } from "./stale.js";
 import { Turns } from "./turns.js";
 /** @import { Duplex } from "node:stream" */
@@ -376,7 +377,7 @@ export class Tunnel {
     if (frame.type === OFFER) {
       this.moreFeatures = frame.payload[0] & MORE_FEATURES;
       this.cluster = clusterOfOffer(frame.payload);
-      return this.send({ type: OFFER, payload: Uint8Array.of(MORE_FEATURES) });
+      return this.send({ type: OFFER, payload: encodeOffer(this.#socket) });
     }
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
     if (BASELINE & ~this.#features || BASELINE_MORE & ~this.moreFeatures) throw new OldNodeError();
