@@ -55,6 +55,7 @@ type fakeTunnel struct {
 	respondsToProbes bool
 	paused           atomic.Bool   // overrides respondsToProbes
 	exited           chan struct{} // closed when the backend's process exits; nil if that runs on another machine
+	abandonedFor     time.Duration
 	keepIfSilent     func() bool
 	onFrame          func(frame string)
 	onFlush          func()
@@ -152,6 +153,8 @@ func (f *fakeTunnel) GoAway()            { f.record("goaway") }
 
 func (f *fakeTunnel) AskToLeave()     { f.GoAway() }
 func (f *fakeTunnel) IsBlocked() bool { return false }
+
+func (f *fakeTunnel) AbandonedFor() time.Duration { return f.abandonedFor }
 
 func (f *fakeTunnel) CancelCreate(wire.RoomID, wire.Epoch) {}
 func (f *fakeTunnel) FindRooms([]tunnel.StoredRoom)        {}

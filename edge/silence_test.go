@@ -102,6 +102,39 @@ func TestReplacementDoesNotShortenTheGracePeriod(t *testing.T) {
 	})
 }
 
+// Rule 20.6: The grace period of a silent backend starts when one that is cut off would give up its node, after about 2.7 s. If the
+// leader or the replacement is slow to respond, the backend gets a whole period from the end of its tunnel.
+//
+// Proves rule 20.5.
+func TestSilenceCountsTowardTheGracePeriod(t *testing.T) {
+	const abandonedFor = 800 * time.Millisecond
+	grace := Default().Grace
+	for name, c := range map[string]struct {
+		election, probe, want time.Duration
+	}{
+		"prompt responses":          {0, 0, grace - abandonedFor},
+		"an election":               {grace / 2, 0, grace/2 + grace},
+		"a spare that pauses along": {0, grace / 2, grace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withNode(t, nil, func(w *testNode) {
+				b := w.attachLocal("first")
+				defer w.joinSDK(secret, 7, "ann").leave()
+				next := w.attachResponsive("second", "")
+				next.onProbe = func() { time.Sleep(c.probe) }
+				w.placer.electionEnd.Store(new(time.Now().Add(c.election)))
+
+				b.abandonedFor = abandonedFor
+				fallSilent(b)
+				time.Sleep(c.want - time.Millisecond)
+				checkReceived(t, "the next backend", next.takeFrames(), "confirm")
+				time.Sleep(2 * time.Millisecond)
+				checkReceived(t, "the next backend", next.takeFrames(), "open 7 ann")
+			})
+		})
+	}
+}
+
 func TestEarlierGracePeriodDoesNotCountForALaterTunnel(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "first")

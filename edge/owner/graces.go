@@ -61,9 +61,13 @@ func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration, 
 		defer b.runningGraces.Add(-1)
 
 		began := time.Now()
-		expired := g.awaitExit(ctx, last, grace/4)
+		expired, elapsed := false, time.Duration(0)
+		if last != nil {
+			elapsed = min(last.Conn.AbandonedFor(), grace)
+			expired = awaitExit(ctx, last, grace/4-elapsed)
+		}
 		if !expired {
-			expired = g.awaitExpiry(ctx, b, gen, grace, time.Since(began))
+			expired = g.awaitExpiry(ctx, b, gen, grace, elapsed+time.Since(began))
 		}
 
 		// After a short wait, the rooms could reach a peer before the report of the crash does, and crash a further backend there.
@@ -77,10 +81,7 @@ func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration, 
 }
 
 // awaitExit reports whether the process of an ended tunnel exits within the timeout. The kernel closes its sockets a moment earlier.
-func (*graceKeeper) awaitExit(ctx context.Context, t *Tunnel, timeout time.Duration) bool {
-	if t == nil {
-		return false
-	}
+func awaitExit(ctx context.Context, t *Tunnel, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	hasExited := t.Conn.AwaitExit(ctx)

@@ -33,6 +33,7 @@ func (t *hathoraTunnel) AskToLeave()                               {}
 func (t *hathoraTunnel) KeepIfSilent(func() bool)                  {}
 func (t *hathoraTunnel) IsQuiet() bool                             { return false }
 func (t *hathoraTunnel) IsBlocked() bool                           { return false }
+func (t *hathoraTunnel) AbandonedFor() time.Duration               { return 0 }
 func (t *hathoraTunnel) AwaitExit(context.Context) bool            { return false }
 func (t *hathoraTunnel) AnswerPin(wire.RoomID, wire.Epoch, string) {}
 func (t *hathoraTunnel) CancelCreate(wire.RoomID, wire.Epoch)      {}

@@ -18,6 +18,7 @@ type connMux struct {
 	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat, or 0
 	rtt            atomic.Int64 // the round trip of that heartbeat, or 0
 	granter        leaseGranter // inactive at the backend's end, and without Config.BackendLease
+	lastGrant      time.Time    // or the registration; not by Config.Now, which may run fast; owned by the reader
 
 	// These fields, the load callback and the settings for detecting a silent peer, are constant once Run has begun.
 	load         func() Load   // supplies the load report for heartbeats; nil at the node's end
@@ -117,6 +118,7 @@ func (m *connMux) handleHeartbeat(f *wire.Frame) {
 	if f.Type == wire.HeartbeatAck {
 		m.recordRTT(f.Seq)
 	} else {
+		m.lastGrant = time.Now()
 		granted := m.granter.grant(m.cfg.NodeLease)
 		m.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq, Size: uint32(granted.Milliseconds())})
 	}
@@ -141,6 +143,15 @@ const quietAfter = leaseTick + leaseTick/2
 // the reader is busy, because the peer's frames may be waiting.
 func (m *connMux) IsQuiet() bool {
 	return m.granter.isActive() && !m.c.handling.Load() && m.c.age()-time.Duration(m.c.lastRead.Load()) > quietAfter
+}
+
+// AbandonedFor implements [Tunnel]. A backend checks for silence once per renewal.
+func (m *connMux) AbandonedFor() time.Duration {
+	if !m.granter.isActive() || !m.c.closed.Load() || m.c.cause.Reason != ReasonIdle {
+		return 0
+	}
+	silence := min(time.Since(m.lastGrant), m.c.age()-time.Duration(m.c.lastRead.Load()))
+	return max(silence-SilentNodeTimeout-RenewInterval(m.granter.longest()), 0)
 }
 
 // blockedAfter is how long the node's reader must have worked on one read to count as blocked.

@@ -138,7 +138,7 @@ func TestBackendLeaseEndsWithTheLeaseOfItsNode(t *testing.T) {
 	})
 }
 
-// The grace period starts when the node closes the tunnel. The backend's lease is long over by then.
+// The grace period counts from when the backend would give up a silent node. Its lease is long over by then.
 //
 // Proves rule 20.3.
 func TestNodeClosesTheTunnelOfASilentBackend(t *testing.T) {
@@ -152,7 +152,34 @@ func TestNodeClosesTheTunnelOfASilentBackend(t *testing.T) {
 		if took := time.Since(began); ReasonOf(err) != ReasonIdle || took < SilentBackendTimeout || took > SilentBackendTimeout+leaseTick {
 			t.Errorf("the node closed the tunnel after %v: %v", took, err)
 		}
+		if got, want := p.tunnel.AbandonedFor(), time.Since(began)-SilentNodeTimeout-RenewInterval(testLease); got != want {
+			t.Errorf("the tunnel is abandoned for %v, want %v", got, want)
+		}
 	})
+}
+
+// Proves rule 2.1.
+func TestOnlySilenceAfterTheLastGrantShortensTheGracePeriod(t *testing.T) {
+	for name, end := range map[string]func(*leasedPair){
+		"a reset during a silence": func(p *leasedPair) {
+			p.backendConn.muted.Store(true)
+			time.Sleep(SilentBackendTimeout - leaseTick/2)
+			p.backendConn.Close()
+		},
+		"a grant long after its read": func(p *leasedPair) {
+			synctest.Wait()
+			p.tunnel.(*native).c.lastRead.Store(0) // as if the reader had been busy since
+			p.tunnel.Close(ReasonIdle)
+		},
+	} {
+		withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
+			time.Sleep(time.Minute)
+			end(p)
+			if <-p.nodeEnd; p.tunnel.AbandonedFor() != 0 {
+				t.Errorf("after %s, the tunnel is abandoned for %v", name, p.tunnel.AbandonedFor())
+			}
+		})
+	}
 }
 
 // The node's reader blocks while a peer is slow. The backend then pauses, but both ends keep the tunnel.

@@ -1,6 +1,8 @@
 package tunnel
 
 import (
+	"time"
+
 	"github.com/trunkline-edge/trunkline/internal/protocol/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -19,6 +21,7 @@ func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 	t := &native{connMux: newConnMux(c, peerWindow), hello: hello}
 	t.search.init(hello.Features)
 	t.granter.setGrace(0)
+	t.lastGrant = time.Now() // until now, the backend may have accepted the grants of its previous tunnel
 
 	t.sendsRegion = true
 	t.sendsRules = hello.Features&wire.FeatureRoomRules != 0
