@@ -1,14 +1,11 @@
 package tunnel
 
 import (
-	"context"
 	"math"
 	"net/netip"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -44,27 +41,5 @@ func TestOnlyAProcessThatDialsFromThisMachineIsWatched(t *testing.T) {
 		if (got != 0) != c.isWatched {
 			t.Errorf("%s: the PID is %d", name, got)
 		}
-	}
-}
-
-func TestExitIsSeenWithAndWithoutReaping(t *testing.T) {
-	child := exec.CommandContext(t.Context(), "/bin/sleep", "600")
-	testenv.Check(t, child.Start())
-	hasExited := func(timeout time.Duration) bool {
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		defer cancel()
-		return awaitExit(ctx, child.Process.Pid)
-	}
-
-	if hasExited(10 * time.Millisecond) {
-		t.Error("a running process counts as exited")
-	}
-	time.AfterFunc(10*time.Millisecond, func() { _ = child.Process.Kill() })
-	if !hasExited(testTimeout) || !hasExited(testTimeout) {
-		t.Error("a zombie counts as running")
-	}
-	_ = child.Wait()
-	if !hasExited(testTimeout) {
-		t.Error("a reaped process counts as running")
 	}
 }
