@@ -24,8 +24,9 @@ func smokeCrowd(t *testing.T, binary string) {
 	for _, f := range result.Figures {
 		figures[f.Name] = f.Value
 	}
-	// No pause can be shorter than the backend's grace period.
-	if figures["backend killed: their pause, p50 ms"] < 1000 || figures["node killed: its clients"] == 0 || figures["messages sent"] < 900 {
+	// Only another backend can have answered a message that was sent after the exit.
+	if figures["backend killed: its sampled rooms"] == 0 || figures["backend killed: their pause, p50 ms"] == 0 ||
+		figures["node killed: its clients"] == 0 || figures["messages sent"] < 900 {
 		t.Errorf("the faults have not hit the clients:\n%s", &progress)
 	}
 	if figures["after set-up: elections"] == 0 || figures["play: share of all processors in use, %"] == 0 {

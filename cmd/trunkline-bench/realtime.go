@@ -21,8 +21,7 @@ const (
 	postgresStore  = "postgres"
 	slowStore      = "slow"
 
-	slowCall   = 50 * time.Millisecond
-	shortGrace = 200 * time.Millisecond
+	slowCall = 50 * time.Millisecond
 )
 
 // realtimeLabels has the report's names for the values of --sdk and --store.
@@ -143,11 +142,7 @@ func (r *realtimeRun) trials(row string) []trial {
 	case "recovery":
 		return r.recoveryTrials(game)
 	case "kill":
-		short := gameConfig{Hz: game.Hz, GraceMs: shortGrace.Milliseconds()}
-		return slices.Repeat([]trial{
-			{"default grace", 1, game, (*match).killBackend, r.reportKill},
-			{"grace of " + shortGrace.String(), 1, short, (*match).killBackend, r.reportKill},
-		}, int(r.Kills))
+		return slices.Repeat([]trial{{"", 1, game, (*match).killBackend, r.reportKill}}, int(r.Kills))
 	}
 
 	var trials []trial

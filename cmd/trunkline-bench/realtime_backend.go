@@ -24,13 +24,13 @@ const (
 	tickSize  = 64
 )
 
-// gameConfig tells a game backend of either SDK its node's address, its secret, its store, its tick rate, and the times for saves, grace
-// and a stall of the store. Zero leaves an option of the SDK unset.
+// gameConfig tells a game backend of either SDK its node's address, its secret, its store, its tick rate, and the times for saves and
+// for a stall of the store. Zero leaves an option of the SDK unset.
 type gameConfig struct {
 	Tunnel, Secret                string
 	Store, Directory, PostgresURL string
 	Hz                            int
-	SaveEveryMs, GraceMs, StallMs int64
+	SaveEveryMs, StallMs          int64
 }
 
 // gameTick is what a room broadcasts at each tick: its backend's process ID, the number of messages that were out of order, and each
@@ -138,7 +138,7 @@ func (c *gameBackendCommand) Run(ctx context.Context, out io.Writer) error {
 	go http.Serve(controls, bucket.controls()) // ends with the process
 
 	cfg := sdk.BackendConfig{
-		Addrs: []string{game.Tunnel}, Plain: true, Secret: sdk.Secret(game.Secret), Grace: millis(game.GraceMs), SaveEvery: millis(game.SaveEveryMs),
+		Addrs: []string{game.Tunnel}, Plain: true, Secret: sdk.Secret(game.Secret), SaveEvery: millis(game.SaveEveryMs),
 		OnAttached: func(string) { fmt.Fprintf(out, "http://%s\n", controls.Addr()) },
 	}
 	if game.Store != noStore {

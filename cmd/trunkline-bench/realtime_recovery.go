@@ -19,7 +19,6 @@ type recovery struct {
 var recoveries = []recovery{{"one kill", 1, 2 * time.Second}, {"three kills", 3, 5 * time.Second}}
 
 func (r *realtimeRun) recoveryTrials(game gameConfig) (trials []trial) {
-	game.GraceMs = shortGrace.Milliseconds()
 	for _, each := range recoveries {
 		play := func(m *match, ctx context.Context) error {
 			return m.killInARow(ctx, each.kills, each.target+max(r.Watch, time.Second))

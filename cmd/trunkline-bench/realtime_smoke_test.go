@@ -23,7 +23,7 @@ func smokeRealtime(t *testing.T, binary string) {
 				t.Errorf("figures are missing: %v", tables)
 			}
 			pauses := runRealtime(t, binary, flag, "--store=directory", "--only=kill")["pause after a kill, ms"]
-			if len(pauses[label+", default grace"]["directory"]) != 1 || len(pauses[label+", grace of 200ms"]["directory"]) != 1 {
+			if len(pauses[label]["directory"]) != 1 {
 				t.Errorf("pauses are missing: %v", pauses)
 			}
 			recovered := runRealtime(t, binary, flag, "--store=directory", "--only=recovery")["2 rooms after the last kill"]

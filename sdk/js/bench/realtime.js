@@ -103,7 +103,7 @@ process.stdin.on("end", () => process.exit()).resume(); // the benchmark has end
 
 await serve({
   nodes: game.Tunnel, secret: game.Secret, plain: true, log: { ...console, info() {} },
-  store: openStore(), saveEvery: game.SaveEveryMs || undefined, grace: game.GraceMs || undefined,
+  store: openStore(), saveEvery: game.SaveEveryMs || undefined,
 }, {
   load(room) {
     room.data = room.saved ? JSON.parse(room.saved.toString()) : newWorld();

@@ -15,7 +15,7 @@ if (PORT) {
 } else {
   const store = directoryBucket(STORE_DIR), create = store.create.bind(store);
   store.create = (...file) => (commits++, create(...file));
-  await serve(rooms, { store, grace: 200 }).ready;
+  await serve(rooms, { store }).ready;
 }
 
 process.on("message", () => {
