@@ -102,8 +102,10 @@ func (s *server) backendService() string {
 // killBackend returns when systemd has started it again.
 func (s *server) killBackend() {
 	mainPID := "systemctl show --value -p MainPID " + s.backendService()
-	killed := s.run(mainPID)
+	const seenExits = "journalctl --no-pager --unit trunkline | grep -c 'gets no grace period' || true"
+	killed, seen := s.run(mainPID), s.run(seenExits)
 	s.run("kill -9 " + killed)
+	harness.WaitFor(s.t, "the node to see the exit", func() bool { return s.run(seenExits) != seen })
 	harness.WaitFor(s.t, "systemd to restart the backend", func() bool { return !slices.Contains([]string{killed, "0"}, s.run(mainPID)) })
 }
 
