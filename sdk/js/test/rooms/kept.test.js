@@ -75,18 +75,15 @@ test("a lost write is found among thousands of objects", async (t) => {
   assert.match(world.errors.join(), /state\.ball\.x/);
 });
 
-test("a room without lost writes checks its objects once a second, and finds one that begins late", async (t) => {
-  let isKicked = false;
-  const world = await play(t, class extends Pitch {
-    #ball = this.state.ball;
-    tick() { if (isKicked) this.#ball.x++; }
-  });
-  const deref = t.mock.method(WeakRef.prototype, "deref");
-  await pass(5000);
-  assert.ok(deref.mock.callCount() <= 5 * 4, `${deref.mock.callCount()} checks of 4 objects`);
-  isKicked = true;
-  await pass(1200);
-  assert.match(world.errors.join(), /state\.ball\.x/);
+test("a lost write that lasts for only two ticks is reported, whenever it happens", async (t) => {
+  for (let hitAt = 5; hitAt < 10; hitAt++) {
+    const { errors } = await play(t, class extends Pitch {
+      #ball = this.state.ball;
+      #ticks = 0;
+      tick() { this.#ball.x = Number([hitAt, hitAt + 1].includes(this.#ticks++)); }
+    });
+    assert.match(errors.join(), /state\.ball\.x/, `in tick ${hitAt}`);
+  }
 });
 
 test("objects of the game's own whose changes reach the state, or whose copies have left it, are not reported", async (t) => {

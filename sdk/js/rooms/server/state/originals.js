@@ -9,8 +9,6 @@ import { forEachObject, shallowCopy } from "./shallow.js";
 
 /** Keeps the cost of a tick constant. A room with more originals notices a lost write later. */
 const CHECKS_PER_TICK = 16;
-/** The pause after a round of checks that has found nothing, unless an object is added. */
-const REST_TICKS = 20;
 
 /** Watches the originals of one real-time room, without keeping them in memory. */
 export class Originals {
@@ -19,9 +17,8 @@ export class Originals {
   /** @type {Set<WeakRef<object>>} */
   #references = new Set();
   #registry = new FinalizationRegistry((/** @type {WeakRef<object>} */ reference) => this.#references.delete(reference));
-  /** Those that the current round has yet to check. @type {WeakRef<object>[]} */
-  #round = [];
-  #restTicks = 0;
+  /** Yields those that the current round has yet to check. */
+  #round = this.#references.values();
   #hasFound = false;
 
   /** @param {object} firstState the constructor's */
@@ -38,29 +35,28 @@ export class Originals {
       this.#registry.register(object, reference);
     }
     this.#added.set(object, { keys, content: shallowCopy(object) });
-    this.#restTicks = 0;
   }
 
   /** Checks the next few originals, and returns the path of the room's first lost write, once. Call it after each tick. @param {object} state */
   findLostWrite(state) {
-    if (!this.#round.length) {
-      if (this.#hasFound || this.#restTicks-- > 0) return undefined;
-      this.#round = [...this.#references];
-      this.#restTicks = REST_TICKS;
-    }
-
-    for (const reference of this.#round.splice(-CHECKS_PER_TICK)) {
-      const object = reference.deref(), added = object && this.#added.get(object);
+    for (let left = Math.min(this.#references.size, CHECKS_PER_TICK); left > 0; left--) {
+      const object = this.#nextReference()?.deref(), added = object && this.#added.get(object);
       if (!added) continue;
       const { keys, content, suspect } = added, key = added.suspect = lostKeyOf(object, content, state, keys);
-      if (key === undefined) continue;
-      this.#restTicks = 0;
-      if (suspect === undefined) continue; // it must be lost twice, because the game may copy the value into the state in its next tick
+      // It must be lost twice, because the game may copy the value into the state in its next tick.
+      if (key === undefined || suspect === undefined) continue;
       this.#hasFound = true;
-      this.#round = [];
+      this.#references.clear();
       return formatPath([...keys, Array.isArray(object) ? Number(key) : key]);
     }
     return undefined;
+  }
+
+  #nextReference() {
+    const { value } = this.#round.next();
+    if (value) return value;
+    this.#round = this.#references.values();
+    return this.#round.next().value;
   }
 
   /** @param {object} object @param {Keys} keys */
