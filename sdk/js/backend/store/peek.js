@@ -26,15 +26,23 @@
 /**
  * The shortcuts, keyed by the bucket's function `create`. As properties of the bucket, they would be copied into a wrapper like
  * `{ ...bucket, create }`, and commits would bypass that wrapper.
- * @type {WeakMap<Bucket["create"], { create: CreateAndPeek, list?: ListAndPeek }>}
+ * @type {WeakMap<Bucket["create"], { create: CreateAndPeek, list?: ListAndPeek, original: Pick<Bucket, "read" | "list"> }>}
  */
 const peekers = new WeakMap();
 
 /**
  * Registers a bucket's own implementations of `createAndPeek` and `listAndPeek`.
- * @param {Pick<Bucket, "create">} bucket @param {CreateAndPeek} create @param {ListAndPeek} [list]
+ * @param {Omit<Bucket, "delete">} bucket @param {CreateAndPeek} create @param {ListAndPeek} [list]
  */
-export const allowPeeks = (bucket, create, list) => void peekers.set(bucket.create, { create, list });
+export function allowPeeks(bucket, create, list) {
+  peekers.set(bucket.create, { create, list, original: { read: bucket.read, list: bucket.list } });
+}
+
+/** Returns a bucket's shortcuts, unless a wrapper has replaced one of the calls that they stand for. @param {Bucket} bucket */
+function peekerOf({ create, read, list }) {
+  const peeker = peekers.get(create);
+  return peeker?.original.read === read && peeker.original.list === list ? peeker : undefined;
+}
 
 /**
  * Creates a file, and reads the folder's file `other` if the bucket can do that in the same call.
@@ -42,7 +50,7 @@ export const allowPeeks = (bucket, create, list) => void peekers.set(bucket.crea
  * @returns {Promise<Creation>}
  */
 export async function createAndPeek(bucket, folder, name, data, other, extras) {
-  const peeker = peekers.get(bucket.create);
+  const peeker = peekerOf(bucket);
   if (peeker) return peeker.create(folder, name, data, other, extras);
   if (extras?.first) await bucket.create(folder, extras.first.name, extras.first.data);
   return { created: await bucket.create(folder, name, data) };
@@ -50,5 +58,5 @@ export async function createAndPeek(bucket, folder, name, data, other, extras) {
 
 /** Lists a folder, and reads its newest record if the bucket can do that in the same call. @param {Bucket} bucket @param {string} folder @returns {Promise<Listing>} */
 export async function listAndPeek(bucket, folder) {
-  return peekers.get(bucket.create)?.list?.(folder) ?? { files: await bucket.list(folder) };
+  return peekerOf(bucket)?.list?.(folder) ?? { files: await bucket.list(folder) };
 }

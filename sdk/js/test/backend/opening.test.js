@@ -53,6 +53,18 @@ for (const [store, { wrap, firstCommit, commit, load }] of Object.entries(STORES
   });
 }
 
+for (const [call, wanted] of [["list", "room-5"], ["read", "room-5,0000000000000002"]]) {
+  test(`a load does not bypass a wrapper that replaces only ${call}`, async (t) => {
+    const near = memoryBucket(), inner = distantPostgres(near, ROUND_TRIP_MS), calls = [];
+    const bucket = { ...inner, [call]: (...args) => (calls.push(String(args)), inner[call](...args)) };
+    const newWriter = await distantWriters(t, { near, bucket });
+    await settle(newWriter(1n).commit({ content: Buffer.from("content") }));
+    calls.length = 0;
+    await settle(newWriter(2n).open());
+    assert.ok(calls.includes(wanted), String(calls));
+  });
+}
+
 test("a store that is replaced after a new room's load gets no state", async (t) => {
   const near = memoryBucket(), writer = (await distantWriters(t, { near }))(1n);
   await settle(writer.open());

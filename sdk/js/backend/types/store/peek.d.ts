@@ -39,9 +39,9 @@ export type CreateAndPeek = (folder: string, name: string, data: Buffer, other?:
 export type ListAndPeek = (folder: string) => Promise<Listing>;
 /**
  * Registers a bucket's own implementations of `createAndPeek` and `listAndPeek`.
- * @param {Pick<Bucket, "create">} bucket @param {CreateAndPeek} create @param {ListAndPeek} [list]
+ * @param {Omit<Bucket, "delete">} bucket @param {CreateAndPeek} create @param {ListAndPeek} [list]
  */
-export declare const allowPeeks: (bucket: Pick<Bucket, "create">, create: CreateAndPeek, list?: ListAndPeek) => undefined;
+export declare function allowPeeks(bucket: Omit<Bucket, "delete">, create: CreateAndPeek, list?: ListAndPeek): void;
 /**
  * Creates a file, and reads the folder's file `other` if the bucket can do that in the same call.
  * @param {Bucket} bucket @param {string} folder @param {string} name @param {Buffer} data @param {string} [other] @param {Extras} [extras]
