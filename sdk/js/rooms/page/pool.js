@@ -47,7 +47,7 @@ export class LinkPool {
 
   /** Closes a link, but waits if its replacement is still joining, so that the user stays online. @param {string} id @param {Link} link */
   #close(id, link) {
-    const replacement = [...activePools].find((pool) => this.isEquivalent(pool) && pool.peek(id))?.peek(id);
+    const replacement = [...activePools].find((pool) => pool.peek(id) && this.isEquivalent(pool))?.peek(id);
     if (!replacement) return void link.close();
 
     // If the replacement closes first, another may have replaced it in turn.
