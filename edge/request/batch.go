@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/base/chans"
 	"github.com/trunkline-edge/trunkline/internal/limits/memory"
 	"github.com/trunkline-edge/trunkline/internal/network/pipe"
 )
@@ -19,8 +20,9 @@ const (
 // batchWriter collects the output of an HTTP/2 connection after a request for a file. net/http writes each response in two or three parts,
 // and a page requests many files at once. No method blocks, and all are safe for concurrent use.
 type batchWriter struct {
-	pc     *pipe.Conn
-	stream net.Conn // the *tls.Conn that wraps pc
+	pc      *pipe.Conn
+	stream  net.Conn        // the *tls.Conn that wraps pc
+	drained chan<- struct{} // Conn.drained
 
 	mu     sync.Mutex
 	isOpen bool        // output goes into buf; guarded by mu
@@ -50,6 +52,8 @@ func (b *batchWriter) end() {
 		b.isOpen = false
 		b.timer.Stop()
 		b.flushLocked()
+		// A concurrent Conn.Write may have seen the batch as pending, and pc reports nothing if the kernel accepts it all.
+		chans.Wake(b.drained)
 	}
 }
 

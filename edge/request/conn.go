@@ -78,7 +78,7 @@ func (s *Server) NewConn(ctx context.Context, a Accepted) *Conn {
 		c.tlsState = new(tc.ConnectionState())
 	}
 	if a.IsHTTP2 {
-		c.http2 = newHTTP2Server(s.newHTTPServer(true), a)
+		c.http2 = newHTTP2Server(s.newHTTPServer(true), c)
 	}
 	return c
 }
@@ -171,13 +171,18 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 	if err != nil || pc.Pending() == 0 {
 		return n, err
 	}
+	return n, c.awaitDrained()
+}
 
+// awaitDrained blocks until no output is pending, or the connection has failed.
+func (c *Conn) awaitDrained() error {
+	pc := c.pc
 	pc.OnDrained(func() { chans.Wake(c.drained) })
 	defer pc.OnDrained(nil)
 	for pc.Pending() > 0 && pc.Err() == nil {
 		<-c.drained
 	}
-	return n, pc.Err()
+	return pc.Err()
 }
 
 // writeDeadline returns the deadline for the next write to an HTTP/2 stream: now plus Config.RequestTimeout times the number of the

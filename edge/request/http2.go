@@ -27,8 +27,8 @@ type http2Server struct {
 	goAway  context.CancelFunc // ends leaving
 }
 
-func newHTTP2Server(server *http.Server, a Accepted) *http2Server {
-	h := &http2Server{server: server, out: batchWriter{pc: a.Pipe, stream: a.Stream}}
+func newHTTP2Server(server *http.Server, c *Conn) *http2Server {
+	h := &http2Server{server: server, out: batchWriter{pc: c.pc, stream: c.Conn, drained: c.drained}}
 	h.leaving, h.goAway = context.WithCancel(context.Background())
 	server.HTTP2 = &http.HTTP2Config{
 		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: 64 << 10,
