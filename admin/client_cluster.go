@@ -80,7 +80,7 @@ func (c *Client) DropKey(ctx context.Context, id string) error {
 	return c.do(ctx, http.MethodDelete, "/v1/keys/"+url.PathEscape(id), nil, nil, nil)
 }
 
-// SetProfile changes the cluster's profile, and returns the status after the change. It may wait up to 15 seconds for an earlier change.
+// SetProfile changes the cluster's profile, and returns the status after the change. A change to "one-region" takes about 15 seconds.
 func (c *Client) SetProfile(ctx context.Context, profile string) (s ClusterStatus, err error) {
 	return s, c.do(ctx, http.MethodPut, "/v1/cluster/profile", nil, ProfileRequest{profile}, &s)
 }

@@ -242,12 +242,12 @@ func (a *admitter) checkJoin(from nodeport.Peer, req joinRequest) error {
 }
 
 // checkAddress returns an error if another live node uses addr, or if the joining node, unless it is the leader itself, is still live at a
-// different address. A node counts as live while its last renewal is fresh.
+// different address. A node counts as live until it has missed two renewals of its lease.
 func (a *admitter) checkAddress(node, addr string) error {
 	for _, lease := range a.table.Leases() {
 		silence, known := a.leader.granter.sinceRenewal(lease.ID, a.now())
 		switch {
-		case !known || silence >= freshRenewal:
+		case !known || silence >= 2*a.state.times().Renew:
 		case lease.Node != node && a.roster.addrOf(lease.Node) == addr:
 			return fmt.Errorf("%s is already the address of node %s; give each node its own address", addr, lease.Node)
 		case lease.Node == node && lease.NodeAddr != addr && node != a.roster.self:

@@ -27,7 +27,7 @@ func newNode(cfg Config) *Node {
 	// Go's monotonic clock misses the time in which the machine is suspended, but the lease runs out during that time too.
 	n.holder.Clock = func() time.Time { return cfg.Now().Add(lease.Suspended()) }
 
-	n.state = &stateStore{dir: &n.dir, level: n.leaseLevel}
+	n.state = &stateStore{dir: &n.dir}
 	n.roster = &roster{self: cfg.NodeID, state: n.state, replica: n.replica.Load, gossip: n.gossip.Load}
 	n.stale = &staleGuard{state: n.state, roster: n.roster}
 	n.Loads = &Loads{

@@ -119,7 +119,7 @@ func (s *DropoutDetector) awaitSilence(ctx context.Context, limit time.Duration)
 
 // Run surveys the peers' statuses while the leader is silent or renewals are missing, and each time tries a renewal on a new connection to
 // the leader. It publishes a Dropout and calls onDropout if the node has lost the leader, is stuck on its disk, or has fallen behind in
-// several surveys in a row that found a peer with a fresh lease. Otherwise it clears the Dropout. It returns when ctx is canceled.
+// three surveys in a row that found a peer with a fresh lease. Otherwise it clears the Dropout. It returns when ctx is canceled.
 func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
@@ -163,9 +163,7 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 		// The node is stuck, and so a dropout at once, if its table is stuck on the disk while a peer still gets renewals. A table that only
 		// waits for entries does not count, because it often continues when Raft replaces its connection.
 		isStuck := d.PeerIsRenewed && s.keeper.tableStuck() && s.roster.replica().WaitsForDisk()
-		// A few lost packets, or an election, also delay a renewal. So wait for a third survey, unless the lease would expire during it.
-		left := s.keeper.holder.Left()
-		keepsLagging := behind > 2 || behind == 2 && left > 0 && left < t.survey
+		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
 		if lostLeader || isStuck || keepsLagging {
 			s.dropout.Store(d)
 			onDropout()
@@ -176,7 +174,7 @@ func (s *DropoutDetector) Run(ctx context.Context, onDropout func()) {
 }
 
 // expectsHandOver reports whether this node's whole region has lost a leader that is in another region. That leader's cutWatch then
-// hands over to a voter that reaches this node, before the renewals have been missing for two surveys.
+// hands over to a voter that reaches this node, before the renewals have been missing for three surveys.
 func (s *DropoutDetector) expectsHandOver() bool {
 	return !s.isHeardHere && !s.sharesRegion(s.peersLeader)
 }
@@ -288,6 +286,6 @@ func hasRenewedPeer(self string, answers []NodeStatus, heard time.Duration, leas
 	}
 	return slices.ContainsFunc(peers, func(st NodeStatus) bool {
 		hears := st.hearsLeader(heard) && st.Leader != self
-		return hears && st.LeaseLeft > (leases.Lease-freshRenewal).Milliseconds()
+		return hears && st.LeaseLeft > (leases.Lease-2*leases.Renew).Milliseconds()
 	})
 }

@@ -54,13 +54,13 @@ func TestLostRegionCostsOneLease(t *testing.T) {
 				rest, term, lease := w.others(victim), victim.Get().OwnStatus().Term, victim.Get()
 				w.Partition([]string{lost})
 				began := time.Now()
-				expectLeases(t, worldTimes.FailOver, rest...)
+				expectLeases(t, longTimes.FailOver, rest...)
 				if st := rest[0].Get().OwnStatus(); st.Term != term+1 || st.Leader == "" || st.Leader == lost {
 					t.Errorf("after %v, %q leads term %d, want a successor in term %d", time.Since(began), st.Leader, st.Term, term+1)
 				}
-				expectLeases(t, worldTimes.Lease-worldTimes.FailOver, rest...)
+				expectLeases(t, longTimes.Lease-longTimes.FailOver, rest...)
 				checkFenced(t, w.Cluster, rest[0].Get(), lease)
-				if took := time.Since(began); took > 7600*time.Millisecond {
+				if took := time.Since(began); took > longTimes.ExpireAfter+1200*time.Millisecond {
 					t.Errorf("the lease has ended after %v", took)
 				}
 				w.Heal()
@@ -125,7 +125,7 @@ func TestNodeHasTimeToReturnAfterALongOutage(t *testing.T) {
 		w.WaitUntil("a leader is elected", func() bool { return w.terms() == 2 })
 		time.Sleep(2 * time.Second)
 		w.Heal()
-		time.Sleep(worldTimes.ExpireAfter)
+		time.Sleep(longTimes.ExpireAfter)
 		if w.syd.Get() != late || leaseLeft(late) == 0 {
 			t.Error("the node has lost its lease")
 		}

@@ -60,7 +60,7 @@ func ForgetPeers(n *Node) error {
 	return n.state.update(func(s *nodeState) { clear(s.Peers) })
 }
 
-var ChooseRelays, TimesAt = chooseRelays, timesAt
+var ChooseRelays = chooseRelays
 
 const MaxRelayedPerPeer = maxRelayedPerPeer
 

@@ -125,10 +125,11 @@ func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	return results
 }
 
-// renewalsOverdue reports whether the node has gone overdueRenewal without extending its lease.
+// renewalsOverdue reports whether the node has gone three renewal intervals without extending its lease.
 func (j *joiner) renewalsOverdue() bool {
+	times := j.node.state.times()
 	until, _ := j.node.LeaseUntil()
-	return time.Since(j.startTime) > overdueRenewal && until.Sub(j.node.cfg.Now()) <= j.node.state.times().Lease-overdueRenewal
+	return time.Since(j.startTime) > 3*times.Renew && until.Sub(j.node.cfg.Now()) <= times.Lease-3*times.Renew
 }
 
 // samplePeers returns the addresses of up to maxJoinPeers random peers, followed by the leader's address.

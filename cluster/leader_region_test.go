@@ -68,7 +68,7 @@ func TestLeaderMovesToThePreferredRegion(t *testing.T) {
 				for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 					create(t, first)
 					for _, n := range c.All() {
-						if until, _ := n.Get().LeaseUntil(); time.Until(until) < worldTimes.Lease-2500*time.Millisecond {
+						if until, _ := n.Get().LeaseUntil(); time.Until(until) < longTimes.Lease-2500*time.Millisecond {
 							t.Fatalf("the lease of %s has only %v left", n.Name, time.Until(until))
 						}
 					}

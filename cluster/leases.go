@@ -27,39 +27,26 @@ type Times struct {
 	Tick        time.Duration // time allowed until Raft's next request to the voters, whose answers confirm the leadership
 	Stall       time.Duration // a node gives up its lease if its table stands still this long while the leader's table changes
 	HandOver    time.Duration // age of most voters' renewals at which the leader hands over; the rest of Lease must suffice for that
-	Reclaim     time.Duration // time in which backends may reclaim their rooms after a recovery of the cluster
 
 	FailOver     time.Duration // time allowed for electing a new leader
 	RoundTrip    time.Duration // upper bound for the round trip of a renewal, including the wait for a tick
 	BackendRenew time.Duration // part of Lease that is reserved for renewing backend leases
 }
 
-// TimesOf returns the lease timing of a profile at the highest feature level.
+// TimesOf returns the lease timing of a profile.
 func TimesOf(profile uint8) Times {
 	if profile == placement.MultiRegion {
-		// A lost region's players wait for ExpireAfter. Frequent renewals leave more of the short lease for an election.
 		return Times{
-			Renew: 250 * time.Millisecond, Lease: 5600 * time.Millisecond, ExpireAfter: 6750 * time.Millisecond, Tick: 250 * time.Millisecond,
-			FailOver: 2900 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: 500 * time.Millisecond, Stall: 12 * time.Second,
-			HandOver: 2500 * time.Millisecond, Reclaim: 9 * time.Second,
+			Renew: 750 * time.Millisecond, Lease: 7800 * time.Millisecond, ExpireAfter: 9 * time.Second, Tick: 250 * time.Millisecond,
+			FailOver: 3600 * time.Millisecond, RoundTrip: 700 * time.Millisecond, BackendRenew: time.Second, Stall: 12 * time.Second,
+			HandOver: 3600 * time.Millisecond,
 		}
 	}
 	return Times{
 		Renew: 750 * time.Millisecond, Lease: 6 * time.Second, ExpireAfter: 7500 * time.Millisecond, Tick: 250 * time.Millisecond,
 		FailOver: 3 * time.Second, RoundTrip: 300 * time.Millisecond, BackendRenew: 600 * time.Millisecond, Stall: 6 * time.Second,
-		HandOver: 3 * time.Second, Reclaim: 7500 * time.Millisecond,
+		HandOver: 3 * time.Second,
 	}
-}
-
-// timesAt returns the lease timing of a profile at a feature level. Below placement.ShortestLeasesLevel, it must equal that of release
-// 0.8.0, whose nodes may hold leases and lead.
-func timesAt(profile uint8, level uint16) Times {
-	t := TimesOf(profile)
-	if profile == placement.MultiRegion && level < placement.ShortestLeasesLevel {
-		t.Renew, t.Lease, t.ExpireAfter = 750*time.Millisecond, 7800*time.Millisecond, 9*time.Second
-		t.FailOver, t.BackendRenew, t.HandOver = 3600*time.Millisecond, time.Second, 3600*time.Millisecond
-	}
-	return t
 }
 
 // Validate returns an error if the timing is unsafe. A lease must expire on its node before it expires on the leader, survive a failover,
@@ -90,13 +77,7 @@ func (t Times) Validate() error {
 const (
 	renewTimeout = 2 * time.Second
 	// maxRenewals limits the concurrent renewals. It is high enough that stuck calls cannot delay later renewals.
-	maxRenewals = 16
-
-	freshRenewal   = 1500 * time.Millisecond // a node whose last renewal is younger counts as running
-	overdueRenewal = 2250 * time.Millisecond // a node whose last renewal is older may have failed
-
-	// stallCheckInterval is longer than the time between an idle leader's entries, so that its table advances in each interval.
-	stallCheckInterval = 750 * time.Millisecond
+	maxRenewals = 8
 )
 
 type renewRequest struct {
@@ -104,13 +85,13 @@ type renewRequest struct {
 	Applied uint64       `json:"applied"` // last log index that the node has applied
 	Server  string       `json:"server"`
 	Profile uint8        `json:"profile,omitempty"` // the profile whose lease the node asks for
-	Level   uint16       `json:"level,omitempty"`   // the feature level whose lease the node asks for
+	Level   uint16       `json:"level,omitempty"`   // the node's highest feature level; a leader rejects multi-region without it
 	// AgeMillis is the age of the node's last granted renewal. It shows the leader whether its answers arrive.
 	AgeMillis uint32 `json:"age_ms,omitempty"`
 }
 
 // lease returns how long the node will hold its lease if the request is granted.
-func (r renewRequest) lease() time.Duration { return timesAt(r.Profile, r.Level).Lease }
+func (r renewRequest) lease() time.Duration { return TimesOf(r.Profile).Lease }
 
 // leaseKeeper renews this node's lease at the leader, and gives it up if the local table is stuck.
 type leaseKeeper struct {
@@ -133,28 +114,24 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g.SetLimit(maxRenewals)
 	renew := func() { g.TryGo(func() error { return k.renewOnce(ctx, id, k.askLeader) }) }
 	g.Go(func() error { return k.renewAfterElections(ctx, renew) })
-	g.Go(func() error { return k.watchTable(ctx, id) })
 
 	for {
-		renew()
-		if !chans.Sleep(ctx, k.state.times().Renew) { // the profile may change
+		tick := time.After(k.state.times().Renew) // the profile may change
+		k.stall.observe(k.table.Index(), k.holder)
+		if k.holder.leaseID() == id && k.stalledFor() >= k.state.times().Stall {
+			g.TryGo(func() error {
+				k.log.Error("the table receives no changes, so this node gives up its lease; " +
+					"check its disk, and that the leader can connect to its node port")
+				k.holder.resign()
+				return ErrLeaseOver
+			})
+		} else {
+			renew()
+		}
+		if !chans.Wait(ctx, tick) {
 			return cmp.Or(g.Wait(), ctx.Err())
 		}
 	}
-}
-
-// watchTable gives up the lease and returns ErrLeaseOver once the local table has been stuck for Times.Stall.
-func (k *leaseKeeper) watchTable(ctx context.Context, id wire.LeaseID) error {
-	for chans.Sleep(ctx, stallCheckInterval) {
-		k.stall.observe(k.table.Index(), k.holder)
-		if k.holder.leaseID() == id && k.stalledFor() >= k.state.times().Stall {
-			k.log.Error("the table receives no changes, so this node gives up its lease; " +
-				"check its disk, and that the leader can connect to its node port")
-			k.holder.resign()
-			return ErrLeaseOver
-		}
-	}
-	return ctx.Err()
 }
 
 // renewAfterElections calls renew as soon as a new leader is known, each time until ctx ends. A leader grants nothing before its first
@@ -190,7 +167,7 @@ type tableStall struct {
 	intervals atomic.Int64
 }
 
-// observe counts the intervals in which the leader's table advanced, while the local table was behind and did not advance. The
+// observe counts the renewal intervals in which the leader's table advanced, while the local table was behind and did not advance. The
 // count resets when the local table advances or is current. An interval in which the leader's table stands still too does not count,
 // because no other node would serve the rooms better.
 func (s *tableStall) observe(applied uint64, h *leaseHolder) {
@@ -209,7 +186,7 @@ func (k *leaseKeeper) stalledFor() time.Duration {
 	if k.table.Index() != k.stall.applied.Load() { // the table has advanced since the last observation
 		return 0
 	}
-	return time.Duration(k.stall.intervals.Load()) * stallCheckInterval
+	return time.Duration(k.stall.intervals.Load()) * k.state.times().Renew
 }
 
 // tableStuck reports whether the local table has stood still for at least half of Times.Stall while the leader's advanced. The node gives
@@ -250,7 +227,7 @@ func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID, ask func(c
 	sent := k.holder.Now()
 	req := renewRequest{Lease: id, Applied: k.table.Index(), Server: k.state.get().Server, Profile: k.state.get().Cluster.Profile}
 	req.AgeMillis = uint32(k.sinceRenewal().Milliseconds())
-	req.Level = k.state.level()
+	req.Level = placement.MaxLevel
 
 	index, err := ask(ctx, req)
 	switch {

@@ -20,13 +20,13 @@ func TestTimesOfProfilesAreSafe(t *testing.T) {
 	}
 }
 
-// The voters give up a dead leader after the heartbeat timeout and one check. They keep their connections open, so its last heartbeat, the
-// pre-vote, the vote and the first commit take four round trips.
+// The voters give up a dead leader after the heartbeat timeout and one check.
+// A new connection, the pre-vote, the vote and the first commit then take seven round trips.
 func TestLeasesAllowForAnElectionAcrossTheWorld(t *testing.T) {
 	const roundTrip = 280 * time.Millisecond
 	notice := raftTiming(placement.MultiRegion).Heartbeat + 100*time.Millisecond
 	times := TimesOf(placement.MultiRegion)
-	if election := notice + 4*roundTrip; election > times.FailOver {
+	if election := notice + 7*roundTrip; election > times.FailOver {
 		t.Errorf("an election without a second round can take %v, but the times are %+v", election, times)
 	}
 }

@@ -89,7 +89,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		m.Lag = n.leader.granter.lag(lease.ID, n.table.Index())
 	}
 
-	overdue := tracked && ago > overdueRenewal // missed renewals reveal a failure sooner than gossip does
+	overdue := tracked && ago > 3*n.state.times().Renew // missed renewals reveal a failure sooner than gossip does
 	switch {
 	case peer.State == gossip.Left:
 		m.Status, m.Role = "left", role

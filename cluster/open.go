@@ -95,7 +95,7 @@ func (n *Node) openState() error {
 
 	if s.Recovered {
 		// After a recovery, give the backends time to reclaim their rooms before those rooms are assigned to others.
-		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.state.times().Reclaim)
+		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.state.times().ExpireAfter)
 	}
 
 	if s.Cluster.exists() || len(n.cfg.Join) > 0 {

@@ -14,17 +14,17 @@ import (
 // rejects a longer lease than its table allows. A change to longer leases needs one step, because the leader's table determines both
 // the leases that it grants and the limit at which it expires them.
 //
-// A change to shorter leases needs two steps. In the interim state, the leader grants short leases but keeps the long
+// A change to shorter leases needs two steps. In the state LeavingMultiRegion, the leader grants short leases but keeps the long
 // limit. It commits the second step after it has seen that state for the long limit in its own term. Every long lease counts from a
 // request that was sent before this wait began, whichever leader granted it:
 //   - This leader read its table after the request arrived.
 //   - An earlier leader was confirmed after the request arrived.
-//   - A later leader has the interim state, and so grants no long lease.
+//   - A later leader has the state LeavingMultiRegion, and so grants no long lease.
 //
 // The table rejects a return from that state, which keeps the wait valid.
 //
-// A feature level that shortens the leases takes the same two steps. After the conversion of an old table, a partitioned node may
-// still hold a lease of 12 s.
+// Converting a table from below placement.ShortLeasesLevel takes the same two steps, through the state ShorteningLeases, because a
+// partitioned node of the old version may still hold a lease of 12 s.
 
 // interimExpireAfter replaces Times.ExpireAfter between the two steps. It outlasts every lease that a node may hold.
 const interimExpireAfter = 13500 * time.Millisecond
@@ -50,21 +50,19 @@ func (p Profile) NeedsRestart() bool {
 	return r != nil && p.keeper.holder.leaseID() != 0 && r.Timing() != raftTiming(p.Chosen())
 }
 
-// Set commits a new profile for the cluster, and waits until the local table has it. It first waits until an earlier change of the leases
-// is finished.
+// Set commits a new profile for the cluster, and waits until the local table has it. A change from multi-region to one-region also waits
+// until the longer leases have run out. Set fails if the previous change of the leases is not finished.
 func (p Profile) Set(ctx context.Context, profile uint8) error {
-	for p.Chosen() != profile && p.proposer.table.Cluster().HasLongerLeases() {
-		if !chans.Sleep(ctx, leaseCheckInterval) {
-			return wrapf(ctx.Err(), "set profile")
-		}
-	}
-
 	err := outcomeError(p.proposer.commitOnce(ctx, &placement.SetProfile{Profile: profile}))
 	if errors.Is(err, placement.ErrStale) {
 		err = errors.New("the last change of the leases is not finished; retry in 15 seconds")
 	}
 	if err == nil {
 		err = p.keeper.catchUp(ctx)
+	}
+	for err == nil && p.proposer.table.Cluster().Profile == placement.LeavingMultiRegion {
+		chans.Sleep(ctx, leaseCheckInterval)
+		err = ctx.Err()
 	}
 	return wrapf(err, "set profile")
 }
@@ -84,30 +82,20 @@ func (n *Node) profile() uint8 {
 	return n.table.Cluster().ChosenProfile()
 }
 
-// leaseLevel returns the feature level whose lease this node asks for. Until the node has joined, its table may be old, so it asks for
-// the shortest lease, which any leader grants.
-func (n *Node) leaseLevel() uint16 {
-	if n.LeaseID() == 0 {
-		return placement.MaxLevel
-	}
-	return n.table.Level()
-}
-
 // expireAfter returns the time without a renewal after which the leader ends a lease.
 func (l *Leader) expireAfter() time.Duration {
-	level := l.table.Level() // read first, because the entry that raises it also begins the interim state
 	info := l.table.Cluster()
 	if info.HasLongerLeases() {
 		return interimExpireAfter
 	}
-	return timesAt(info.Profile, level).ExpireAfter
+	return TimesOf(info.Profile).ExpireAfter
 }
 
 // asksTooMuch reports whether a node asks to renew an open lease for longer than the profile allows. Such a node's table is behind.
 func (l *Leader) asksTooMuch(req renewRequest) bool {
 	_, open := l.table.Lease(req.Lease)
 	missedConversion := req.Profile == placement.MultiRegion && req.Level < placement.ShortLeasesLevel
-	return open && (missedConversion || req.lease() > timesAt(l.table.Cluster().ChosenProfile(), l.table.Level()).Lease)
+	return open && (missedConversion || req.lease() > TimesOf(l.table.Cluster().ChosenProfile()).Lease)
 }
 
 // finishProfileLoop watches for a change to shorter leases until ctx ends. It then waits in this term until all longer leases have expired,

@@ -11,12 +11,13 @@ import (
 func TestProfileLimitsTheLeaseOfANodeThatIsBehind(t *testing.T) {
 	n := startNode(t, Config{Profile: placement.MultiRegion})
 	renew := func(profile uint8) error { return renewAt(t, n, profile, placement.MaxLevel) }
-	for _, level := range []uint16{placement.ShortLeasesLevel - 1, placement.ShortestLeasesLevel - 1} {
-		if err := renewAt(t, n, placement.MultiRegion, level); !errors.Is(err, ErrNoLeader) {
-			t.Errorf("a renewal with the lease of level %d: %v", level, err)
-		}
+	if err := renewAt(t, n, placement.MultiRegion, placement.ShortLeasesLevel-1); !errors.Is(err, ErrNoLeader) {
+		t.Errorf("a renewal with the lease of a lower level: %v", err)
 	}
-	if long, short := renew(placement.OneRegion), renew(placement.MultiRegion); !errors.Is(long, ErrNoLeader) || short != nil {
+	if err := errors.Join(renew(placement.MultiRegion), outcomeError(n.commit(t.Context(), &placement.SetProfile{Profile: placement.OneRegion}))); err != nil {
+		t.Fatal(err)
+	}
+	if long, short := renew(placement.MultiRegion), renew(placement.OneRegion); !errors.Is(long, ErrNoLeader) || short != nil {
 		t.Errorf("a long renewal: %v; a short renewal: %v", long, short)
 	}
 }

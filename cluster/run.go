@@ -35,8 +35,8 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(err, n.Close())
 }
 
-// startReplica opens and starts the Raft replica, and starts gossip and the tasks that need the replica. If this node is forming a cluster,
-// it then initializes the table with formTable. It returns ErrLeaseOver, to restart the node, if the Raft files were damaged.
+// startReplica opens and starts the Raft replica, and starts gossip, the Leader and watchMembership. If this node is forming a cluster, it
+// then initializes the table with formTable. It returns ErrLeaseOver, to restart the node, if the Raft files were damaged.
 func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context) error)) error {
 	if err := n.openReplica(); err != nil {
 		return err
@@ -65,7 +65,6 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	})
 	spawn(n.leader.run)
 	spawn(n.watchMembership)
-	spawn(n.keepVotersConnected)
 
 	if n.state.get().Forming {
 		return wrapf(n.formTable(ctx), "form the cluster")

@@ -84,8 +84,7 @@ func (s *nodeState) startGeneration(c clusterInfo) {
 // stateStore keeps the state file, and a copy of it in memory. It is safe for concurrent use.
 type stateStore struct {
 	dir     *dataDir
-	level   func() uint16 // the feature level whose lease timing applies
-	mu      sync.Mutex    // serializes update
+	mu      sync.Mutex // serializes update
 	current atomic.Pointer[nodeState]
 }
 
@@ -110,8 +109,8 @@ func (st *stateStore) update(change func(*nodeState)) error {
 	return nil
 }
 
-// times returns the lease timing of the cluster's profile and feature level.
-func (st *stateStore) times() Times { return timesAt(st.get().Cluster.Profile, st.level()) }
+// times returns the lease timing of the cluster's profile.
+func (st *stateStore) times() Times { return TimesOf(st.get().Cluster.Profile) }
 
 // serverID returns the Raft server ID for a replica of node, as NODE.INDEX. index is the log index at which the replica is added.
 func serverID(node string, index uint64) string { return fmt.Sprintf("%s.%d", node, index) }

@@ -115,9 +115,6 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	if level <= s.table.Level() || now.Sub(s.levelSince) < s.cfg.RaiseLevelAfter {
 		return nil
 	}
-	if s.table.Cluster().HasLongerLeases() { // a level may shorten the leases again, which needs a wait of its own
-		return nil
-	}
 	if _, err := s.commitInTerm(ctx, s.term, &placement.RaiseLevel{Level: level}); err != nil {
 		return err
 	}

@@ -6,9 +6,6 @@ const ProfileLevel = 3
 // ShortLeasesLevel is the feature level from which all voters elect a leader quickly, so that MultiRegion has shorter leases.
 const ShortLeasesLevel = 6
 
-// ShortestLeasesLevel is the feature level from which the leases of MultiRegion are shorter again, and shorter than those of OneRegion.
-const ShortestLeasesLevel = 8
-
 // ChosenProfile returns the profile whose leases the leader grants, OneRegion or MultiRegion. During a change of the profile, that is the
 // profile at which the change will end.
 func (c ClusterInfo) ChosenProfile() uint8 {
@@ -35,8 +32,8 @@ func (c ClusterInfo) profileLevel() uint16 {
 	return 0
 }
 
-// SetProfile is the command that changes the cluster's profile. A change to the profile with the shorter leases first sets an
-// interim state, which FinishProfile ends. The outcome is Stale for a change while nodes may hold longer leases, so that the leader
+// SetProfile is the command that changes the cluster's profile. A change from MultiRegion to OneRegion first sets the interim state
+// LeavingMultiRegion, which FinishProfile ends. The outcome is Stale for a change while nodes may hold longer leases, so that the leader
 // never has to restart its wait for those leases to expire.
 type SetProfile struct{ Profile uint8 }
 
@@ -54,12 +51,10 @@ func (s *SetProfile) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: Done}
 	case c.cluster.HasLongerLeases():
 		return Result{Outcome: Stale}
-	case s.Profile == OneRegion && c.level < ShortestLeasesLevel:
+	case s.Profile == OneRegion:
 		c.cluster.Profile = LeavingMultiRegion
-	case s.Profile == MultiRegion && c.level >= ShortestLeasesLevel:
-		c.cluster.Profile = ShorteningLeases
 	default:
-		c.cluster.Profile = s.Profile
+		c.cluster.Profile = MultiRegion
 	}
 	c.recordChange(Change{Kind: NodesChanged})
 	return Result{Outcome: Done}

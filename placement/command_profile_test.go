@@ -20,11 +20,6 @@ func TestShorterProfileTakesTwoSteps(t *testing.T) {
 		{&SetProfile{MultiRegion}, Stale, LeavingMultiRegion},
 		{&FinishProfile{}, Done, OneRegion},
 		{&SetProfile{OneRegion}, Done, OneRegion},
-		{&RaiseLevel{Level: ShortestLeasesLevel}, Done, OneRegion},
-		{&SetProfile{MultiRegion}, Done, ShorteningLeases},
-		{&SetProfile{OneRegion}, Stale, ShorteningLeases},
-		{&FinishProfile{}, Done, MultiRegion},
-		{&SetProfile{OneRegion}, Done, OneRegion},
 	} {
 		outcome, restored := w.applyEntry(step.cmd)[0].Outcome, New()
 		if err := restored.Restore(bytes.NewReader(snapshotOf(t, w.table))); err != nil {

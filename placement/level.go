@@ -18,7 +18,7 @@ import (
 //	5: the homes of rooms, creates with one commit, and the address of a creator
 //	6: the time of a retry in a reminder, the shorter leases of MultiRegion, and the origins that may frame a route's rooms
 //	7: standby backends, the rollout of each app, and the scans of stores
-//	8: the generation of each app's store, the faults of backends' stores, and still shorter leases of MultiRegion
+//	8: the generation of each app's store, and the faults of backends' stores
 const MaxLevel = 8
 
 // MinLevel is the lowest feature level at which a node runs, which is that of the previous release. The leader raises an older table to
@@ -45,8 +45,8 @@ func (t *Table) Level() uint16 {
 }
 
 // RaiseLevel is the command that raises the table's feature level. A node that does not support the new level fails to apply the entry. The
-// outcome is Stale unless the level increases. When a MultiRegion cluster with open leases reaches ShortLeasesLevel or
-// ShortestLeasesLevel, its profile becomes ShorteningLeases.
+// outcome is Stale unless the level increases. When a MultiRegion cluster with open leases reaches ShortLeasesLevel, its profile becomes
+// ShorteningLeases.
 type RaiseLevel struct{ Level uint16 }
 
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }
@@ -57,8 +57,7 @@ func (l *RaiseLevel) apply(c *tableState, _ uint64) Result {
 	if l.Level <= c.level {
 		return Result{Outcome: Stale}
 	}
-	reaches := func(level uint16) bool { return c.level < level && l.Level >= level }
-	shortensLeases := (reaches(ShortLeasesLevel) || reaches(ShortestLeasesLevel)) && c.cluster.Profile == MultiRegion
+	shortensLeases := c.level < ShortLeasesLevel && l.Level >= ShortLeasesLevel && c.cluster.Profile == MultiRegion
 	if shortensLeases && len(c.leases) > 0 {
 		c.cluster.Profile = ShorteningLeases
 	}

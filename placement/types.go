@@ -94,7 +94,7 @@ const (
 	MultiRegion
 	// LeavingMultiRegion is the state between MultiRegion and OneRegion: nodes get OneRegion's leases, but may still hold MultiRegion's.
 	LeavingMultiRegion
-	// ShorteningLeases is MultiRegion while nodes may still hold the longer leases of a lower feature level or of OneRegion.
+	// ShorteningLeases is MultiRegion just after ShortLeasesLevel was reached: nodes may still hold the leases of the lower levels.
 	ShorteningLeases
 )
 

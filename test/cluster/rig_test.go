@@ -414,9 +414,6 @@ func (r *rig) checkHistory() {
 	for name, limit := range r.limits {
 		limits[name] = r.limitInLayout(limit)
 	}
-	if r.layout.distant && r.spec.worldLimit != 0 {
-		limits[groupNames[inRoom]] = r.spec.worldLimit
-	}
 	if harness.InFakeTime(r.t) || os.Getenv("TRUNKLINE_LIMITS") != "" {
 		k.checkTimes(limits)
 	}

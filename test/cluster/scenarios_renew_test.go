@@ -13,9 +13,6 @@ import (
 func (r *rig) waitRenewals(count float64, nodes ...*harness.Node) {
 	r.t.Helper()
 	const metric = "trunkline_lease_renewals_total"
-	if r.layout.distant { // nodes renew three times as often there
-		count *= 3
-	}
 	before := map[*harness.Node]float64{}
 	for _, n := range nodes {
 		before[n] = n.Metric(metric)

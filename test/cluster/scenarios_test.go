@@ -18,8 +18,6 @@ type faultScenario struct {
 	prepare func(*rig)    // if set, runs before the nodes start
 	limit   time.Duration // longest wait of an affected client for an answer, if there is a target
 
-	worldLimit time.Duration // if set, replaces the converted limit for the clients of affected rooms across the world
-
 	needs string // why the scenario cannot run in fake time, or empty
 	short bool   // whether CI runs it with processes in one region
 	world bool   // whether CI runs it with processes across the world
@@ -72,8 +70,8 @@ var scenarios = []faultScenario{
 	{name: "F06_BackendsLeaveAPausedNode", run: pauseOwnerForLong, limit: silentOwnerLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true, needs: pauses},
 	{name: "F07_LeadersDieInARow", run: killLeader, limit: electionLimit + reconnectLimit, keepsEpochs: true, runs: 20},
 	{name: "F08_LeaderWithoutVotersRenewsNoLease", run: cutLeaderFromVoters, limit: electionLimit + partitionLimit, nonVoter: true},
-	{name: "F09_RoomsLeaveTheMinority", run: partitionFollower, limit: partitionLimit, worldLimit: lostRegionLimit},
-	{name: "F09_RoomsLeaveAMinorityWithTheLeader", run: partitionLeader, limit: electionLimit + partitionLimit, worldLimit: lostRegionLimit},
+	{name: "F09_RoomsLeaveTheMinority", run: partitionFollower, limit: partitionLimit},
+	{name: "F09_RoomsLeaveAMinorityWithTheLeader", run: partitionLeader, limit: electionLimit + partitionLimit},
 	{name: "F10_ServiceResumesAfterAllLinksWereCut", run: cutAllLinks, mayGap: true},
 	{name: "F11_NodeThatCannotSendLosesItsLease", run: cutOneWay(true), limit: partitionLimit, tunnelsAtFollowers: true},
 	{name: "F11_NodeThatCannotReceiveLosesItsLease", run: cutOneWay(false), limit: partitionLimit, tunnelsAtFollowers: true},

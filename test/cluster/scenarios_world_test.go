@@ -25,9 +25,6 @@ var (
 	acrossTheWorld = layout{threeRegions, "n4:iad", []string{"b1:fra", "b2:iad", "b3:syd", "clients:iad", "spare:fra"}, true, 5 * time.Second}
 )
 
-// lostRegionLimit is the limit of I5 for the rooms of a lost region. An election overlaps the lease, and so adds nothing.
-const lostRegionLimit = 10 * time.Second
-
 // nodesOf returns the hosts of a scenario's nodes.
 func (l layout) nodesOf(spec faultScenario) []string {
 	if spec.nonVoter {

@@ -2,8 +2,6 @@ package mutants
 
 var profileMutants = []mutant{
 	{"a shorter profile takes two steps", "placement/command_profile.go", "c.cluster.Profile = LeavingMultiRegion", "c.cluster.Profile = OneRegion", "cluster", "ProfileChange"},
-	{"multi-region takes two steps", "placement/command_profile.go", "c.cluster.Profile = ShorteningLeases", "c.cluster.Profile = MultiRegion", "cluster", "ProfileChange"},
-	{"the leases of 0.8.0 stay during an upgrade", "cluster/profile.go", "timesAt(info.Profile, level)", "timesAt(info.Profile, level+1)", "cluster", "UpgradeShortens"},
 	{"the longer limit applies between the steps", "cluster/profile.go", "return interimExpireAfter", "return TimesOf(placement.OneRegion).ExpireAfter", "cluster", "ProfileChange"},
 	{"the second step waits for the longer leases", "cluster/profile.go", "wait = interimExpireAfter", "wait = 0", "cluster", "ProfileChange"},
 	{"a node that is behind gets no longer lease", "cluster/profile.go", "return open && ", "return false && open && ", "cluster", "ProfileLimits"},
