@@ -68,8 +68,8 @@ type BackendConfig struct {
 	// has reconnected. Leave is called for each session that has not resumed by then. The default is 10 seconds.
 	RejoinWait time.Duration
 	// Grace is how long the cluster leaves the backend its rooms after its tunnel breaks, if that is less than the node's --grace. A
-	// short grace period moves the rooms sooner after a crash. While the round trip to the node exceeds half of Grace, the backend asks
-	// for a longer period, and logs that. The minimum is 200 milliseconds, and the default is the node's --grace.
+	// short grace period speeds up the failover if the node cannot see the process exit. While the round trip to the node exceeds half of
+	// Grace, the backend asks for a longer period, and logs that. The minimum is 200 milliseconds, and the default is the node's --grace.
 	Grace time.Duration
 	// FinishWithin is how long HTTP requests may take to finish when the backend stops, or when their room moves or is released.
 	// Event streams are not waited for. The default is 20 seconds, and the maximum is one hour.

@@ -50,8 +50,8 @@ func (g *graceKeeper) tunnelEnded(ctx context.Context, t *Tunnel, lostRooms bool
 }
 
 // startGrace starts a goroutine that waits for a leader and then for grace, and marks the backend as gone unless it has started to register
-// again. The wait is longer just after this node had no lease, and while a silent backend has no replacement. There is none if the
-// backend's process has exited. last is the tunnel that has just ended, or nil.
+// again. The wait is longer just after this node had no lease, and while a silent backend has no replacement. It is shorter if the
+// backend was silent, and is skipped if its process has exited. last is the tunnel that has just ended, or nil.
 func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration, last *Tunnel) {
 	// Note how many tunnels have ended, so that this grace period has no effect if another one ends. The period can start just before a
 	// registered tunnel attaches, and the lease from that tunnel would outlast it.
@@ -80,7 +80,7 @@ func (g *graceKeeper) startGrace(b *backend, gen wire.Gen, grace time.Duration, 
 	})
 }
 
-// awaitExit reports whether the process of an ended tunnel exits within the timeout. The kernel closes its sockets a moment earlier.
+// awaitExit reports whether the process of an ended tunnel exits within the timeout. Its sockets close just before it has exited.
 func awaitExit(ctx context.Context, t *Tunnel, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -102,7 +102,7 @@ func (g *graceKeeper) awaitExpiry(ctx context.Context, b *backend, gen wire.Gen,
 
 	end := time.Now().Add(grace + g.afterOutage(time.Now()))
 	g.replacements.await(ctx, b, gen)
-	// If the leader or the replacement was slow to respond, the same cause may have kept the backend from using the elapsed time.
+	// If the leader or the replacement was slow to respond, the same fault may have kept the backend from reconnecting.
 	if time.Since(asked) < grace/4 {
 		end = end.Add(-elapsed)
 	}

@@ -106,7 +106,7 @@ const (
 )
 
 func (c *Conn) becomeIdle() {
-	defer c.activity.Store(connIdle)
+	defer c.activity.Store(connIdle) // last, because OwesResponse does not see an open batch
 	if c.http2 != nil {
 		c.http2.out.end()
 		c.http2.noteStarted()

@@ -8,6 +8,7 @@
 //	conn.go      Conn          one connection under net/http, with the limits that its requests share
 //	http2.go     http2Server   what HTTP/2 adds to a connection
 //	batch.go     batchWriter   sends the responses for several files in one write
+//	stack.go     growStack     grows an HTTP/2 handler's stack in one step
 //	call.go      call          the admission and the attempts, which a request and an upgrade have in common
 //	request.go   request       one request for a room, from its head to the end of its response
 //	upgrade.go   Upgrade       the call of a WebSocket whose backend has yet to accept it

@@ -73,7 +73,7 @@ func serveFile(c *Conn, w http.ResponseWriter, r *http.Request) {
 }
 
 func (d *download) Write(part []byte) (int, error) {
-	if d.started { // a small file costs no more than other requests, which take no turn
+	if d.started { // the first write does not yield, because a small file costs no more than any other request
 		d.awaitTurn()
 	}
 	d.started = true

@@ -1,6 +1,6 @@
 package request
 
-// handlerStack covers the calls of a handler.
+// handlerStack is the stack size that a handler typically needs.
 const handlerStack = 8 << 10
 
 // growStack makes room for handlerStack bytes on a new goroutine's stack in one step. The runtime would double the stack several times, and
@@ -12,5 +12,7 @@ func growStack() {
 	keep(frame[:])
 }
 
+// keep stops the compiler from removing the frame.
+//
 //go:noinline
 func keep([]byte) {}

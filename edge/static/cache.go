@@ -19,7 +19,7 @@ const (
 	cacheLifetime = time.Second
 )
 
-// cacheKey has all parts of a request that choose an existing file and its headers, unless that file is stored compressed.
+// cacheKey has the parts of a request that select a file and its headers. Files that are stored compressed need more, and are not cached.
 type cacheKey struct {
 	host, path     string
 	acceptEncoding string
@@ -74,7 +74,7 @@ type cache struct {
 	clearedAt time.Time           // guarded by mu
 }
 
-// get returns the response for key, or nil unless it is what the directory would give now.
+// get returns the cached response for key, or nil if there is none or its files have changed.
 func (c *cache) get(key cacheKey) *entry {
 	c.mu.Lock()
 	if time.Since(c.clearedAt) >= cacheLifetime {
@@ -89,8 +89,8 @@ func (c *cache) get(key cacheKey) *entry {
 	return e
 }
 
-// add caches the response that sends a file or its compressed copy, after a call of get. It does nothing if the file is large, if
-// the cache is full, or if a change of the file's sources could go unnoticed.
+// add caches the response for a file or its compressed copy. It does nothing if the file is large, if the cache is full, or if a change
+// of the file's sources could go unnoticed. Call get first, which creates the map.
 func (c *cache) add(key cacheKey, dir folder, name string, sent *file, encoding string, header http.Header) {
 	if sent.info.Size() > maxCachedFile {
 		return

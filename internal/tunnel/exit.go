@@ -21,8 +21,7 @@ func (c *conn) ownIdentity() wire.ProcessIdentity {
 	return wire.ProcessIdentity{}
 }
 
-// localPID returns the PID in id if that names a process of this machine, which has itself opened the connection from remote to local.
-// Otherwise it returns 0.
+// localPID returns id's PID if that process runs on this machine and connected without a proxy. Otherwise it returns 0.
 func localPID(id wire.ProcessIdentity, remote, local netip.AddrPort) int {
 	isFromHere := remote.Addr().IsLoopback() || remote.Addr() == local.Addr() // a cloned machine has the same boot ID
 	if id.PID == 0 || !isFromHere {

@@ -18,7 +18,7 @@ type connMux struct {
 	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat, or 0
 	rtt            atomic.Int64 // the round trip of that heartbeat, or 0
 	granter        leaseGranter // inactive at the backend's end, and without Config.BackendLease
-	lastGrant      time.Time    // or the registration; not by Config.Now, which may run fast; owned by the reader
+	lastGrant      time.Time    // starts at the registration; by time.Now, as Config.Now may run fast; owned by the reader
 
 	// These fields, the load callback and the settings for detecting a silent peer, are constant once Run has begun.
 	load         func() Load   // supplies the load report for heartbeats; nil at the node's end

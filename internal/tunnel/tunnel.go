@@ -128,8 +128,8 @@ type nativeCalls interface {
 	// IsBlocked reports whether the node has not read from the tunnel for over a second, because it cannot pass on what it has read. The
 	// backend's lease then runs out, and its Stall frames do not arrive.
 	IsBlocked() bool
-	// AbandonedFor returns how long ago a backend that is cut off, and not hung, has given up this tunnel. That was after the last grant
-	// of its lease. It is 0 unless the tunnel has ended because the backend was silent. Call it after Run.
+	// AbandonedFor returns how long ago a partitioned backend would have begun to reconnect, which is always after its last lease grant.
+	// It is 0 unless the tunnel timed out because the backend was silent. Call it after Run.
 	AbandonedFor() time.Duration
 	// AwaitExit returns true once the backend's process has exited, or false when the context ends. It returns false immediately unless
 	// the process is known to run on this machine. Call it after Run.

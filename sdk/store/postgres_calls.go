@@ -12,7 +12,7 @@ import (
 )
 
 // These SQL statements run a batch of reads and listings, or of creates and deletes, whose list is JSON in $2. A row of the result has a
-// call's number as an int32, and then one of its values. sdk/js/backend/store/postgres-calls.js has the same statements, and
+// call's number as an int32, and then one of its values. sdk/js/backend/store/postgres-calls.js has similar statements, and
 // docs/internals/design/store.md explains them.
 const (
 	// callsSQL turns the JSON list of calls into rows. It adds the store's prefix as a column, so that the planner looks up whole keys and

@@ -46,7 +46,7 @@ func (b *Bridge) receiveNotice(from wire.LeaseID, notice []byte) {
 	b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
 }
 
-// HandleNotice handles a notice from a peer without blocking. It passes notices about crashes to the node's crashes.Log. Any other notice
+// HandleNotice handles a notice from a peer without blocking. It handles crash reports and their receipts itself. Any other notice
 // goes to OnNotice, and then wakes the callers of AwaitPeers.
 func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	isAboutCrash := len(notice) > 0 && (b.handleCrashNotice(notice[0], notice[1:]) || b.handleReceipt(from, notice[0], notice[1:]))
@@ -57,7 +57,7 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 }
 
 // AwaitPeers returns true as soon as the callback missing is false for every peer, or false after the timeout or once ctx ends. It checks
-// again after each change of the peers, and after each call of OnNotice.
+// again after each change of the peers, each receipt and each call of OnNotice.
 func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool {
 	return chans.WaitUntil(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
 }

@@ -254,8 +254,8 @@ func (l *Log) Lookup(app wire.AppID, id wire.RoomID, now time.Time) Case {
 	return c
 }
 
-// MayAffectLoads reports whether the app's pending report can change how its rooms are loaded. That of a first crash cannot, unless it
-// names a room.
+// MayAffectLoads reports whether the app's pending report can change how its rooms are loaded. A first crash's report cannot, unless
+// it names a room.
 func (l *Log) MayAffectLoads(app wire.AppID, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

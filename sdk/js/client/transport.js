@@ -72,7 +72,7 @@ let isPublic = false;
 
 /**
  * Opens a WebTransport session. Returns undefined if the browser or the node lacks support, and for five minutes after two failures.
- * Attempts take turns, because browsers delay a handshake for each one that is pending or has failed.
+ * Attempts are queued, because browsers delay a handshake for each one that is pending or has failed.
  * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash] @param {number} [timeout] for the handshake
  * @returns {Promise<Pipe | undefined>}
  */
@@ -88,7 +88,7 @@ export async function openWebTransport(node, app, signal, hash, timeout) {
     session.closed.catch(() => {});
   };
 
-  // The request takes three round trips on a new connection, so one handshake after each success starts without waiting for it.
+  // The fetch takes three round trips on a new connection, so the first attempt after a success starts its handshake early, outside the queue.
   /** @type {Response | void | Promise<Response | void>} */
   let answer = fetch(node + "/webtransport.json", { signal: timeoutSignal(OPEN_TIME) }).catch(() => {});
   try {

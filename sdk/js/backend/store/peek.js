@@ -6,7 +6,7 @@
 /**
  * @typedef {object} Extras
  * @property {{ name: string, data: Buffer }} [first] a file of the same folder to create no later than the new one, unless it exists
- * @property {boolean} [looksAfter] asks for `after`. The bucket may then put the new file's content into a log, so it must not be a game's
+ * @property {boolean} [looksAfter] asks for `after`. The database may then log the new file's content, so do not set it for game data
  */
 
 /**

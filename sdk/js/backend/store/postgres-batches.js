@@ -79,7 +79,7 @@ export class Batches {
   }
 }
 
-/** A script has its values in its text, so no other write joins it. @param {Call} call */
+/** A server may log a script's values, so other writes must not share it. @param {Call} call */
 const kindOf = (call) => call.lookups ? "script" : isWrite(call) ? "write" : "read";
 
 /** @param {Call} a @param {Call} b */

@@ -188,7 +188,7 @@ const remainsOf = ({ requests, outbox, senders, kind }) => ({ ...requests && { r
 export const isStored = (files) => recordNumbers(files).length > 0 || files.some((file) => isNameFile(file) || isMarker(file));
 
 /**
- * Returns the result of a call to the store once a concurrent step has ended too. That step's error takes precedence.
+ * Waits for both, and returns the result of `call`. If both fail, it throws the error of `step`.
  * @template T @param {unknown} step @param {Promise<T>} call
  */
 export async function alongside(step, call) {
@@ -211,7 +211,7 @@ export function openStore(bucket, room, epoch) {
  * Acts like `openStore`.
  * @param {Bucket} bucket @param {string} room @param {bigint} epoch
  * @param {object} how
- * @param {Listing} [how.listing] saves the first calls. It may be of any age, because a backend could pause after them anyway
+ * @param {Listing} [how.listing] replaces the first listing. It may be of any age, because a backend could pause after that anyway
  * @param {(storeID?: Buffer) => Promise<void>} [how.confirm] checks the store with each further listing. It gets store/id if that was read
  * @returns {Promise<{ writer: Writer, state: State }>}
  */
@@ -229,7 +229,7 @@ export async function openListed(bucket, room, epoch, { listing, confirm }) {
     const current = newest.kind === SEAL ? newest.previous : last;
     const remains = current ? {} : remainsOf(newest.state); // those of a deleted room pass from seal to seal
     const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16), ...remains }) };
-    // The listing must follow the test of an unchecked bucket, and unsent posts are the game's data.
+    // An unchecked bucket must be tested before the listing, and unsent posts must stay out of the database's log.
     const looksAfter = checked.has(bucket) && !remains.outbox;
     const { created, peeked, after } = await createAndPeek(bucket, folder, seal.name, seal.data, nameFile, { looksAfter });
     if (!created) continue;

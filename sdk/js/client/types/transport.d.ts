@@ -20,7 +20,7 @@ export type Pipe = {
 export declare function openWebSocket(node: string, app: string, Socket: typeof globalThis.WebSocket, signal: AbortSignal): Promise<Pipe>;
 /**
  * Opens a WebTransport session. Returns undefined if the browser or the node lacks support, and for five minutes after two failures.
- * Attempts take turns, because browsers delay a handshake for each one that is pending or has failed.
+ * Attempts are queued, because browsers delay a handshake for each one that is pending or has failed.
  * @param {string} node @param {string} app @param {AbortSignal} signal @param {string} [hash] @param {number} [timeout] for the handshake
  * @returns {Promise<Pipe | undefined>}
  */

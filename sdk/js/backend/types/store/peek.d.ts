@@ -8,7 +8,7 @@ export type Extras = {
         data: Buffer;
     };
     /**
-     * asks for `after`. The bucket may then put the new file's content into a log, so it must not be a game's
+     * asks for `after`. The database may then log the new file's content, so do not set it for game data
      */
     looksAfter?: boolean;
 };

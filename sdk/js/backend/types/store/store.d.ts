@@ -181,7 +181,7 @@ export declare function checkStore(bucket: Bucket): Promise<number>;
 /** Reports whether a room was ever opened, even if it was deleted since. @param {string[]} files those of its folder */
 export declare const isStored: (files: string[]) => boolean;
 /**
- * Returns the result of a call to the store once a concurrent step has ended too. That step's error takes precedence.
+ * Waits for both, and returns the result of `call`. If both fail, it throws the error of `step`.
  * @template T @param {unknown} step @param {Promise<T>} call
  */
 export declare function alongside<T>(step: unknown, call: Promise<T>): Promise<T>;
@@ -199,7 +199,7 @@ export declare function openStore(bucket: Bucket, room: string, epoch: bigint): 
  * Acts like `openStore`.
  * @param {Bucket} bucket @param {string} room @param {bigint} epoch
  * @param {object} how
- * @param {Listing} [how.listing] saves the first calls. It may be of any age, because a backend could pause after them anyway
+ * @param {Listing} [how.listing] replaces the first listing. It may be of any age, because a backend could pause after that anyway
  * @param {(storeID?: Buffer) => Promise<void>} [how.confirm] checks the store with each further listing. It gets store/id if that was read
  * @returns {Promise<{ writer: Writer, state: State }>}
  */

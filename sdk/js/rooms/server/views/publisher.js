@@ -96,7 +96,7 @@ export class Publisher {
     this.#optimistic = needs.kind.isOptimistic ? new OptimisticUpdates(loaded, needs.wasStored) : undefined;
   }
 
-  /** Whether an optimistic room still waits for its first commit before it sends anything. */
+  /** Whether a new or migrated optimistic room still waits for its first commit before it sends anything. */
   get isHolding() {
     return Boolean(this.#optimistic?.isHolding);
   }

@@ -99,7 +99,7 @@ export declare class Publisher {
     committed: Snapshot;
     /** @param {Needs} needs @param {Snapshot} loaded */
     constructor(needs: Needs, loaded: Snapshot);
-    /** Whether an optimistic room still waits for its first commit before it sends anything. */
+    /** Whether a new or migrated optimistic room still waits for its first commit before it sends anything. */
     get isHolding(): boolean;
     /**
      * Sends a change to the pages, unless the room leaves this backend first. Call it in the handler that made the change.
