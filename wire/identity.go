@@ -15,10 +15,10 @@ type ProcessIdentity struct {
 // ProcessScope says where a PID is valid, and which connection its process has opened.
 type ProcessScope [16]byte
 
-// ScopeOf returns the start of the SHA-256 hash of its arguments, separated by spaces. On Linux, bootID is the UUID in
-// /proc/sys/kernel/random/boot_id, and pidNamespace is the target of /proc/self/ns/pid. port is the backend's own TCP port of the tunnel.
-func ScopeOf(bootID, pidNamespace string, port uint16) ProcessScope {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d", bootID, pidNamespace, port))
+// ScopeOf returns the start of the SHA-256 hash of its arguments, separated by a space. On Linux, pidScope is the UUID in
+// /proc/sys/kernel/random/boot_id, a space, and the target of /proc/self/ns/pid. port is the backend's own TCP port of the tunnel.
+func ScopeOf(pidScope string, port uint16) ProcessScope {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", pidScope, port))
 	return ProcessScope(sum[:])
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 func TestProcessIdentityFollowsTheFeaturesOfAnOffer(t *testing.T) {
-	id := ProcessIdentity{PID: 0x010203, Scope: ScopeOf("97f95680-e86e-4b77-ac4e-707d4ad1cc91", "pid:[4026531836]", 40000)}
+	id := ProcessIdentity{PID: 0x010203, Scope: ScopeOf("97f95680-e86e-4b77-ac4e-707d4ad1cc91 pid:[4026531836]", 40000)}
 	payload := AppendBackendOffer(nil, BaselineMore, id)
 	if want := testenv.Unhex("0700000000000000 00010203 117cbf75d42fa19d43a358182883949d"); !bytes.Equal(payload, want) {
 		t.Errorf("the payload is %x, want %x", payload, want)

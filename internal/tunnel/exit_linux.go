@@ -4,19 +4,18 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/trunkline-edge/trunkline/internal/system/pids"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // localScope returns the scope of this process's PIDs, for a tunnel from the given port.
 func localScope(port uint16) (_ wire.ProcessScope, ok bool) {
-	bootID, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	namespace, namespaceErr := os.Readlink("/proc/self/ns/pid")
-	return wire.ScopeOf(strings.TrimSpace(string(bootID)), namespace, port), bootErr == nil && namespaceErr == nil
+	scope, ok := pids.Scope()
+	return wire.ScopeOf(scope, port), ok
 }
 
 // openProcess returns a pidfd. That needs no access to the process, which may belong to another user and be hidden in /proc.

@@ -17,7 +17,7 @@ func TestOnlyAProcessThatDialsFromThisMachineIsWatched(t *testing.T) {
 	namespace, err := os.Readlink("/proc/self/ns/pid")
 	testenv.Check(t, err)
 	bootID, pid := strings.TrimSpace(string(boot)), uint32(os.Getpid())
-	here := wire.ScopeOf(bootID, namespace, 40000)
+	here := wire.ScopeOf(bootID+" "+namespace, 40000)
 
 	for name, c := range map[string]struct {
 		pid       uint32
@@ -31,8 +31,8 @@ func TestOnlyAProcessThatDialsFromThisMachineIsWatched(t *testing.T) {
 		"the node's own address": {pid, here, "192.0.2.1:40000", true},
 		"a cloned machine":       {pid, here, "192.0.2.2:40000", false},
 		"a clone behind a proxy": {pid, here, "127.0.0.1:40001", false},
-		"another kernel":         {pid, wire.ScopeOf("other", namespace, 40000), "127.0.0.1:40000", false},
-		"a container":            {pid, wire.ScopeOf(bootID, "pid:[1]", 40000), "127.0.0.1:40000", false},
+		"another kernel":         {pid, wire.ScopeOf("other "+namespace, 40000), "127.0.0.1:40000", false},
+		"a container":            {pid, wire.ScopeOf(bootID+" pid:[1]", 40000), "127.0.0.1:40000", false},
 		"no PID":                 {0, here, "127.0.0.1:40000", false},
 		"an unused PID":          {math.MaxInt32, here, "127.0.0.1:40000", false},
 		"a negative PID":         {math.MaxUint32, here, "127.0.0.1:40000", false},

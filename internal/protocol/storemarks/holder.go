@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+
+	"github.com/trunkline-edge/trunkline/internal/system/pids"
 )
 
 // holder is the content of a Presence.
@@ -25,10 +27,8 @@ func thisProcess() holder {
 	}
 
 	// Containers and cloned hosts can share a host name.
-	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	namespace, namespaceErr := os.Readlink("/proc/self/ns/pid")
-	if bootErr == nil && namespaceErr == nil {
-		h.Machine = host + " " + strings.TrimSpace(string(boot)) + " " + namespace
+	if scope, ok := pids.Scope(); ok {
+		h.Machine = host + " " + scope
 	}
 	return h
 }

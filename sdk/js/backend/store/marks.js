@@ -1,8 +1,8 @@
 // The files with which a store records its cluster, its generation and its running backends. docs/internals/design/store.md#ownership
 // explains the rules, which internal/protocol/storemarks shares. Cluster IDs and incarnations are hexadecimal.
 
-import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
+import { pidScope } from "../pid-scope.js";
 import { markFiles } from "./files.js";
 import { ID_FOLDER } from "./store.js";
 /** @import { Bucket } from "./store.js" */
@@ -148,9 +148,6 @@ function predatesBoot(holder) {
 /** Names the scope of this process's ID, or returns "" if that is unknown. Containers and cloned hosts can share a host name. */
 function machine() {
   if (process.platform !== "linux") return hostname();
-  try {
-    return `${hostname()} ${readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim()} ${readlinkSync("/proc/self/ns/pid")}`;
-  } catch {
-    return "";
-  }
+  const scope = pidScope();
+  return scope ? `${hostname()} ${scope}` : "";
 }

@@ -1,7 +1,7 @@
 // Encodes the backend's Offer frame. wire/identity.go has the same layout.
 
 import { createHash } from "node:crypto";
-import { readFileSync, readlinkSync } from "node:fs";
+import { pidScope } from "../pid-scope.js";
 import { MORE_FEATURES } from "./bodies.js";
 /** @import { Duplex } from "node:stream" */
 
@@ -11,21 +11,11 @@ import { MORE_FEATURES } from "./bodies.js";
  * @returns {Uint8Array}
  */
 export function encodeOffer({ localPort }) {
-  const scope = localPort && scopeOf(localPort);
+  const scope = localPort && pidScope();
   if (!scope) return Uint8Array.of(MORE_FEATURES);
 
   const head = Buffer.alloc(12);
   head[0] = MORE_FEATURES;
   head.writeUInt32BE(process.pid, 8);
-  return Buffer.concat([head, scope]);
-}
-
-/** @param {number} port */
-function scopeOf(port) {
-  try {
-    const bootID = readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
-    return createHash("sha256").update(`${bootID} ${readlinkSync("/proc/self/ns/pid")} ${port}`).digest().subarray(0, 16);
-  } catch {
-    return undefined; // another system, or no permission
-  }
+  return Buffer.concat([head, createHash("sha256").update(`${scope} ${localPort}`).digest().subarray(0, 16)]);
 }
