@@ -73,12 +73,13 @@ export class Room {
   ready;
 
   #options;
-  #keep;
   /** @type {Record<keyof Events, Set<any>>} */
   #listeners = { message: new Set(), status: new Set(), waiting: new Set(), gap: new Set(), lost: new Set(), moved: new Set() };
   #id = uniqueID(); // identifies this client across reconnects
-  /** Messages that the backend has not acknowledged. @type {{ seq: number, bytes: Uint8Array }[]} */
-  #kept = [];
+  // The queues are maps with consecutive keys, because `shift` takes linear time on a long array.
+  /** Messages that the backend has not acknowledged, by sequence number. @type {Map<number, Uint8Array>} */
+  #kept = new Map();
+  #oldest = 1; // the first key of #kept, or the next sequence number if it is empty
   #seq = 0; // sequence number of the last message sent
   #written = 0; // sequence number of the last message that a connection has carried
   #seen = 0; // sequence number of the last message received
@@ -113,8 +114,9 @@ export class Room {
   /** @type {Why | undefined} */
   #end;
   #wake = () => {}; // interrupts the backoff
-  /** Unread messages with their sequence numbers. @type {[Message, { unreliable: boolean }, number][]} */
-  #unread = [];
+  /** Unread messages with their sequence numbers. @type {Map<number, [Message, { unreliable: boolean }, number]>} */
+  #unread = new Map();
+  #nextUnread = 0; // the first key of #unread
   #unreadBytes = 0;
   #arrived = () => {}; // wakes the reader
   #resolveReady = () => {};
@@ -130,9 +132,8 @@ export class Room {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
     if (!WebSocket) throw new Error('WebSocket is missing: pass a constructor as the WebSocket option');
     if (!/^[\da-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
-    if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
+    if (!size || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
     this.#options = { ...options, app: options.app.toLowerCase(), nodes, WebSocket };
-    this.#keep = options.keep ?? 4 << 20;
     this.ready = new Promise((resolve, reject) => (this.#resolveReady = resolve, this.#rejectReady = reject));
     this.ready.catch(() => {}); // the status event also reports the error
     for (const event of EVENTS) globalThis.addEventListener?.(event, this.#retryNow);
@@ -197,21 +198,20 @@ export class Room {
       return 0;
     }
     if (bytes.length > LARGEST) throw new RangeError("message exceeds 16 MiB: send less");
-    if (this.#kept.length && this.buffered + bytes.length + COST * this.#kept.length > this.#keep) {
+    if (this.#kept.size && this.buffered + bytes.length + COST * this.#kept.size > (this.#options.keep ?? 4 << 20)) {
       throw quotaError(`${this.buffered} bytes are unacknowledged: send less, or raise the keep option`);
     }
-    const message = { seq: ++this.#seq, bytes };
-    this.#kept.push(message);
+    this.#kept.set(++this.#seq, bytes);
     this.buffered += bytes.length;
-    if (this.#current) this.#write(this.#current, message);
-    return message.seq;
+    if (this.#current) this.#write(this.#current, this.#seq);
+    return this.#seq;
   }
 
   /** Waits up to 5 s for the backend to handle all messages, then leaves the room. It reports the others as `lost`. */
   close() {
     if (!this.#closing) {
       this.#closing = true;
-      if (this.#kept.length) {
+      if (this.#kept.size) {
         this.#current?.send({ type: HEARTBEAT, index: this.#seq }); // so that the backend does not wait for its `saveEvery`
         this.#closeTimer = setTimeout(() => this.#finish(CLOSED), CLOSE_TIME);
       } else this.#finish(CLOSED);
@@ -235,8 +235,11 @@ export class Room {
   };
 
   #read() {
-    const m = this.#unread.shift();
-    if (m) this.#unreadBytes -= m[0].length + COST;
+    const m = this.#unread.get(this.#nextUnread);
+    if (m) {
+      this.#unread.delete(this.#nextUnread++);
+      this.#unreadBytes -= m[0].length + COST;
+    }
     return m;
   }
 
@@ -290,11 +293,11 @@ export class Room {
   /** Backs off exponentially before each pass through the nodes. @param {number} nodes */
   async #pause(nodes) {
     if (this.#tries % nodes || !this.#tries && !this.#joined) return;
-    const most = this.#tries ? backoff(this.#tries / nodes) : 100;
     let timer;
     await /** @type {Promise<void>} */ (new Promise((resolve) => {
       this.#wake = resolve;
-      timer = setTimeout(resolve, most * (0.5 + Math.random() / 2)); // jitter spreads out the reconnects after a node fails
+      // Jitter spreads out the reconnects after a node fails.
+      timer = setTimeout(resolve, (this.#tries ? backoff(this.#tries / nodes) : 100) * (0.5 + Math.random() / 2));
     }));
     clearTimeout(timer);
   }
@@ -328,9 +331,9 @@ export class Room {
   /** Opens a connection to the node that answers first. @param {string[]} nodes */
   #open(nodes) {
     const { app, unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
-    const timeout = this.#joined ? REOPEN_TIME : OPEN_TIME;
     /** @param {string} node */
-    const open = async (node) => unreliable && await openWebTransport(node, app, signal, certificateHash, timeout) || openWebSocket(node, app, WebSocket, signal);
+    const open = async (node) => unreliable && await openWebTransport(node, app, signal, certificateHash, this.#joined ? REOPEN_TIME : OPEN_TIME)
+      || openWebSocket(node, app, WebSocket, signal);
     return staggered(nodes, open, (pipe) => pipe.close());
   }
 
@@ -363,7 +366,7 @@ export class Room {
     const optional = region && !this.#joined ? [backendVersion, region] : backendVersion ? [backendVersion] : [];
     connection.send({
       type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(/** @type {string[]} */ (app.match(/../g)), (x) => parseInt(x, 16)),
-      client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seenAtConnect = this.#seen, name: encoder.encode(room),
+      client: this.#id, next: this.#oldest, seen: this.#seenAtConnect = this.#seen, name: encoder.encode(room),
       token: encoder.encode(this.#token), version: encoder.encode(version),
       payload: Uint8Array.from(optional.map((text) => encoder.encode(text)).flatMap((field) => [field.length >> 8, field.length, ...field])),
     });
@@ -423,7 +426,7 @@ export class Room {
     nodes.splice(0, nodes.indexOf(node));
     // Nobody else shares this login, so unsent messages carry over. The backend could not recognize a duplicate of the others.
     this.user = "";
-    if (this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
+    if (this.#oldest <= this.#written) this.#lose(this.#oldest, this.#written);
     return text;
   }
 
@@ -454,7 +457,7 @@ export class Room {
     else if (type === GAP) this.#miss(index, seq);
     else if (type === HEARTBEAT && connection === this.#current) this.#setWaiting(size);
     else if (type === TOKEN) this.#renewToken(connection);
-    else if (type === REPEAT) this.#kept.forEach((message) => message.seq >= seq && this.#write(connection, message));
+    else if (type === REPEAT) this.#write(connection, seq);
     else if (type === LOST) this.#lose(index, seq - 1);
     else if (type === ACK && this.#next) this.#acked = seq; // a pending connection needs every message from the number it announced
     else if (type === ACK) this.#forget(seq);
@@ -474,7 +477,8 @@ export class Room {
    * @param {number} next the next sequence number to send @param {number} down the next one to receive @param {string} id
    */
   #join(connection, node, next, down, id) {
-    const before = this.#current, moved = this.#joined && (this.node !== node || this.transport !== connection.transport);
+    const moved = this.#joined && (this.node !== node || this.transport !== connection.transport);
+    this.#current?.leave();
     this.#next = undefined;
     this.#current = connection;
     this.#since = Date.now();
@@ -483,13 +487,12 @@ export class Room {
     this.#refusing.clear();
     this.#unasked = new Set(this.#options.nodes);
     this.#seekNearer?.(connection, node);
-    before?.leave();
     this.#forget(next - 1);
     this.#renumbered = Math.abs(this.#seen - this.#seenAtConnect) >= STRIDE;
     if (this.#joined && !this.#renumbered && down > this.#seen + 1) this.#miss(this.#seen + 1, down);
     if (this.#end) return; // all messages had arrived before `close`, or a listener has closed the room
     this.#joined = true;
-    for (const message of this.#kept) this.#write(connection, message);
+    this.#write(connection, next);
     this.node = node;
     this.transport = connection.transport;
     this.id = id;
@@ -506,10 +509,10 @@ export class Room {
       if (seq > this.#seen + 1) this.#miss(this.#seen + 1, seq);
       this.#seen = seq;
     }
-    if (this.#listeners.message.size && !this.#unread.length) return this.#emit("message", message, { unreliable: !seq });
-    this.#unread.push([message, { unreliable: !seq }, seq]);
+    if (this.#listeners.message.size && !this.#unread.size) return this.#emit("message", message, { unreliable: !seq });
+    this.#unread.set(this.#nextUnread + this.#unread.size, [message, { unreliable: !seq }, seq]);
     this.#unreadBytes += message.length + COST;
-    while (this.#unreadBytes > LARGEST && this.#unread.length > 1) {
+    while (this.#unreadBytes > LARGEST && this.#unread.size > 1) {
       const from = this.#read()?.[2];
       if (from) this.#emit("gap", { from, to: from, certain: true });
     }
@@ -537,20 +540,25 @@ export class Room {
     } catch {} // the node asks again
   }
 
-  /** Sends a message, split into fragments if necessary. @param {Connection} connection @param {{ seq: number, bytes: Uint8Array }} message */
-  #write(connection, { seq, bytes }) {
-    const size = bytes.length;
-    this.#written = seq;
-    for (let at = 0, flags = 0; !at || at < size; at += FRAGMENT, flags = CONT) {
-      if (at + FRAGMENT < size) flags |= MORE;
-      connection.send({ type: DATA, flags, seq, size, payload: bytes.subarray(at, at + FRAGMENT) });
+  /** Sends the kept messages from `from` on, split into fragments if necessary. @param {Connection} connection @param {number} from */
+  #write(connection, from) {
+    for (let seq = Math.max(from, this.#oldest), bytes; (bytes = this.#kept.get(seq)); seq++) {
+      const size = bytes.length;
+      this.#written = seq;
+      for (let at = 0, flags = 0; !at || at < size; at += FRAGMENT, flags = CONT) {
+        if (at + FRAGMENT < size) flags |= MORE;
+        connection.send({ type: DATA, flags, seq, size, payload: bytes.subarray(at, at + FRAGMENT) }, seq < this.#seq);
+      }
     }
   }
 
   /** Drops the kept messages up to and including `seq`. @param {number} seq */
   #forget(seq) {
-    while (this.#kept[0]?.seq <= seq) this.buffered -= /** @type {{ bytes: Uint8Array }} */ (this.#kept.shift()).bytes.length;
-    if (this.#closing && !this.#kept.length) this.#finish(CLOSED);
+    for (let bytes; this.#oldest <= seq && (bytes = this.#kept.get(this.#oldest));) {
+      this.#kept.delete(this.#oldest++);
+      this.buffered -= bytes.length;
+    }
+    if (this.#closing && !this.#kept.size) this.#finish(CLOSED);
   }
 
   /** Closes the connections, and reports the unacknowledged messages as lost. */
@@ -558,7 +566,7 @@ export class Room {
     this.#current?.leave();
     this.#next?.leave();
     this.#current = this.#next = this.waiting = undefined;
-    if (this.#kept.length) this.#lose(this.#kept[0].seq, this.#seq);
+    if (this.#kept.size) this.#lose(this.#oldest, this.#seq);
   }
 
   /** @param {Why} why */

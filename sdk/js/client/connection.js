@@ -78,12 +78,12 @@ export class Connection {
   /**
    * Sends a frame. While several messages arrive together, the replies from the second one on share a write, which happens when the
    * running code returns. Any other frame leaves at once, because the program may compute or exit next.
-   * @param {Frame} frame
+   * @param {Frame} frame @param {boolean} [hasMore] the caller sends another frame next, which can share the write
    */
-  send(frame) {
+  send(frame, hasMore) {
     this.#used ||= frame.type === DATA;
     const b = encode(frame);
-    if (this.#output.push(b) >= BATCH || b.length > SMALL || this.#arrived < 2) this.#flush();
+    if (this.#output.push(b) >= BATCH || b.length > SMALL || !hasMore && this.#arrived < 2) this.#flush();
   }
 
   #flush() {
