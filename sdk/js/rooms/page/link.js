@@ -27,7 +27,7 @@ import { INTERNAL, JOIN_FAILED, MAX_CALL, REFUSED, TRY_LATER, WINDOW } from "../
  */
 /**
  * A page's call that awaits its reply. Its number `n` is 0 until the call is sent. `json` has its name and input.
- * @typedef {{ n: number, call: string, json: string, resolve(value: unknown): void, reject(error: Error): void }} OpenCall
+ * @typedef {{ n: number, call: string, json: string, resolve(value: unknown): void, reject(error: Error): void, next?: OpenCall }} OpenCall
  */
 
 const CLOSE_MS = 5000;
@@ -47,8 +47,11 @@ export class Link {
   #expected;
   /** @type {Connection | undefined} */
   #connection;
-  /** The unanswered calls, in the order in which they were made. @type {OpenCall[]} */
+  /** The unanswered calls that have left the backlog or bypassed it, in the order in which they are sent. @type {OpenCall[]} */
   #calls = [];
+  /** Its `next` begins the backlog, which is a linked list because `shift` takes linear time on a long array. @type {{ next?: OpenCall }} */
+  #head = {};
+  #tail = this.#head;
   #lastNumber = 0;
   /** The last number that `#confirm` has confirmed. */
   #confirmed = 0;
@@ -107,9 +110,11 @@ export class Link {
       if (new TextEncoder().encode(json).length > MAX_CALL - ENVELOPE) throw new RangeError("input exceeds 256 KiB");
       if (this.isClosing) throw notSent(call, this.snapshot.error);
 
+      /** @type {OpenCall} */
+      const open = { n: 0, call, json, resolve, reject };
       // Calls that await the first view must not block the `create` that leads to it.
-      const blocked = call === "create" && this.snapshot.state === undefined ? this.#calls.findIndex((open) => open.call !== "create") : -1;
-      this.#calls.splice(blocked < 0 ? this.#calls.length : blocked, 0, { n: 0, call, json, resolve, reject });
+      if (call === "create" && this.snapshot.state === undefined) this.#calls.push(open);
+      else this.#tail = this.#tail.next = open;
       this.#sendCalls();
     });
   }
@@ -144,16 +149,16 @@ export class Link {
     this.#joinFailed = false;
     this.#viewFailed = viewFailed ?? (this.#viewFailed && !sync);
     if (isValid) this.#show(view, patches);
-    else this.#update({});
-    for (const [event, data] of this.#isOutdated ? [] : events) this.#emit(event, data);
+    else this.#update();
+    if (!this.#isOutdated) for (const event of events) this.#emit(...event);
     if (!isValid) return;
 
     this.#settle(replies, sync);
     if (deleted) this.#endAsDeleted();
-    else if (this.#calls.length) this.#sendCalls();
-    else if (replies.length && size > LARGE_MESSAGE) this.#send({ settled: this.#lastNumber });
-    if (this.#calls.length) return;
+    else this.#sendCalls();
+    if (this.#calls.length || this.#head.next) return;
 
+    if (replies.length && size > LARGE_MESSAGE) this.#send({ settled: this.#lastNumber });
     this.#onIdle?.();
     if (this.isClosing || !replies.length && !sync) return;
     clearTimeout(this.#idleTimer);
@@ -163,14 +168,15 @@ export class Link {
   /** @param {boolean} isConnected @param {WaitReason | undefined} waiting @param {{ code: number, reason: string }} [why] the connection closed */
   noteConnection(isConnected, waiting, why) {
     if (this.snapshot.status === "closed") return;
-    if (!this.#joinFailed && why && isJoinFailure(why)) {
+    const isJoinFailure = why?.code === INTERNAL || why?.code === TRY_LATER && why.reason === JOIN_FAILED;
+    if (isJoinFailure && !this.#joinFailed) {
       this.#joinFailed = true;
       this.sync(); // so that even a quiet room sends a message once it works
     }
     if (isConnected && this.#awaitedSync === UNSENT) this.sync();
     this.#isConnected = isConnected;
     this.#sessionWaiting = waiting;
-    this.#update({});
+    this.#update();
   }
 
   /**
@@ -182,6 +188,7 @@ export class Link {
     const refusal = code === REFUSED ? reason : reason === "Room deleted" && "deleted";
     const error = refusal ? new Refusal(refusal) : code === 1000 && this.#closing ? undefined : new Error(reason || `Closed with code ${code}`);
 
+    this.#takeBacklog(Infinity);
     for (const { n, call, reject } of this.#calls.splice(0)) {
       reject(n ? new CallError("unknown", `the room has closed before it answered ${call}`, error) : notSent(call, error));
     }
@@ -196,7 +203,7 @@ export class Link {
     await new Promise((/** @type {(value?: unknown) => void} */ resolve) => {
       this.#onIdle = resolve;
       timer = setTimeout(resolve, CLOSE_MS);
-      if (!this.#calls.length) resolve();
+      if (!this.#calls.length && !this.#head.next) resolve();
     });
     clearTimeout(timer);
 
@@ -220,7 +227,7 @@ export class Link {
 
   /** @param {unknown} view @param {Down["patches"] & {}} patches */
   #show(view, patches) {
-    let { state } = this.snapshot;
+    let state = this.snapshot.state;
     if (this.#isOutdated) this.#join?.reject(new Refusal("outdated"));
     else state = apply(view === undefined ? state : view, patches);
     if (state !== undefined) this.#join?.resolve(state);
@@ -234,7 +241,7 @@ export class Link {
    */
   #settle(replies, sync) {
     this.#calls = this.#calls.filter(({ n, call, resolve, reject }) => {
-      const reply = n ? replies.find((each) => each.n === n) : undefined;
+      const reply = replies.find((each) => each.n === n);
       if (reply?.refused) reject(new Refusal(reply.refused, reply.detail));
       else if (reply?.failed) reject(new CallError("failed", `${call} ${reply.timedOut ? "timed out" : "has thrown"}; see the backend's log`));
       else if (reply) resolve(reply.value);
@@ -243,9 +250,14 @@ export class Link {
     });
   }
 
+  /** @param {number} limit of `#calls` */
+  #takeBacklog(limit) {
+    while (this.#head.next && this.#calls.length < limit) this.#calls.push(this.#head = this.#head.next);
+  }
+
   /** Refuses the open calls as "deleted", because they arrived after the room's deletion, and closes the link with that refusal. */
   #endAsDeleted() {
-    for (const { reject } of this.#calls.splice(0)) reject(new Refusal("deleted"));
+    for (const open of this.#calls) open.n = 0; // as if it was never sent
     this.end(REFUSED, "deleted");
     void this.close();
   }
@@ -255,16 +267,11 @@ export class Link {
    * than `create` wait for the first view, which shows that the room exists, admits the user, and has the page's version.
    */
   #sendCalls() {
-    if (this.#isOutdated) {
-      for (const { reject } of this.#calls.filter(({ n }) => !n)) reject(new Refusal("outdated"));
-      this.#calls = this.#calls.filter(({ n }) => n);
-    }
+    this.#takeBacklog(this.#isOutdated ? Infinity : this.snapshot.state === undefined ? 0 : WINDOW);
+    if (this.#isOutdated) this.#calls = this.#calls.filter(({ n, reject }) => n || reject(new Refusal("outdated")));
 
     if (!this.#incarnation) return;
-    for (const open of this.#calls.slice(0, WINDOW)) {
-      if (this.snapshot.state === undefined && open.call !== "create") return;
-      open.n ||= this.#sendNumbered(open.json);
-    }
+    for (const open of this.#calls.slice(0, WINDOW)) open.n ||= this.#sendNumbered(open.json);
   }
 
   /**
@@ -289,7 +296,7 @@ export class Link {
     return JSON.stringify({ frames: this.#connection?.frames, page: this.#page, life: this.#incarnation, version: this.#expected.version, ...fields });
   }
 
-  /** @param {Partial<Snapshot>} changes */
+  /** @param {Partial<Snapshot>} [changes] */
   #update(changes) {
     const before = this.snapshot, next = { ...before, ...changes };
     if (next.status !== "closed") {
@@ -314,9 +321,6 @@ export class Link {
     }
   }
 }
-
-/** @param {{ code: number, reason: string }} why */
-const isJoinFailure = ({ code, reason }) => code === INTERNAL || code === TRY_LATER && reason === JOIN_FAILED;
 
 /** @param {string} call @param {Error | undefined} cause why the room is closed */
 const notSent = (call, cause) => cause instanceof Refusal ? cause : new CallError("failed", `cannot call ${call}: ${cause?.message ?? "the room is closed"}`, cause);

@@ -29,6 +29,7 @@ export type OpenCall = {
     json: string;
     resolve(value: unknown): void;
     reject(error: Error): void;
+    next?: OpenCall;
 };
 /** A page's side of one session in a typed room. It sends calls, matches their replies, patches the view, and passes on events. */
 export declare class Link {
