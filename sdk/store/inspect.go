@@ -8,11 +8,15 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file lists a store's rooms and reads their last commits for tools, and never writes. sdk/js/backend/store/inspect.js is its twin.
+
+// parallelSearches is the number of rooms whose names findByName reads concurrently.
+const parallelSearches = 16
 
 // FolderLister is a [Bucket] that can list its folders, as [Dir], [Postgres] and [S3] do.
 type FolderLister interface {
@@ -141,19 +145,21 @@ func findByName(ctx context.Context, bucket Bucket, name string) (wire.RoomID, e
 	}
 
 	var found []wire.RoomID
-	for _, id := range ids {
-		_, file, err := listFolder(ctx, bucket, folderName(id))
-		if err != nil {
-			return 0, err
-		} else if file == "" {
-			continue
+	for batch := range slices.Chunk(ids, parallelSearches) {
+		var matches [parallelSearches]bool
+		var errs [parallelSearches]error
+		var reads sync.WaitGroup
+		for i, id := range batch {
+			reads.Go(func() { matches[i], errs[i] = hasName(ctx, bucket, id, name) })
 		}
+		reads.Wait()
 
-		data, err := bucket.Read(ctx, folderName(id), file)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return 0, err
-		} else if string(data) == name {
-			found = append(found, id)
+		for i, id := range batch {
+			if errs[i] != nil {
+				return 0, errs[i]
+			} else if matches[i] {
+				found = append(found, id)
+			}
 		}
 	}
 
@@ -164,6 +170,19 @@ func findByName(ctx context.Context, bucket Bucket, name string) (wire.RoomID, e
 		return found[0], nil
 	}
 	return 0, fmt.Errorf("several apps share the store, and the rooms %v have this name; use an ID", found)
+}
+
+// hasName does not use readName, so that one room's corrupt name cannot fail the search for another.
+func hasName(ctx context.Context, bucket Bucket, id wire.RoomID, name string) (bool, error) {
+	_, file, err := listFolder(ctx, bucket, folderName(id))
+	if err != nil || file == "" {
+		return false, err
+	}
+	data, err := bucket.Read(ctx, folderName(id), file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return string(data) == name, err
 }
 
 func readRoom(ctx context.Context, bucket Bucket, id wire.RoomID) (Room, error) {
