@@ -243,8 +243,10 @@ func (m *crowdMeasurement) playUntil(ctx context.Context, end time.Time) (crowdR
 
 // recoverFrom tells the client processes about a fault, waits until the affected clients have a reply, and lets all play for one more
 // interval. It returns the combined report of both periods.
-func (m *crowdMeasurement) recoverFrom(ctx context.Context, fault crowdFault) (crowdReport, error) {
+func (m *crowdMeasurement) recoverFrom(ctx context.Context, name string, fault crowdFault) (crowdReport, error) {
+	before := m.nodeUsage()
 	report, err := m.order(crowdOrder{Fault: &fault})
+	m.result.add(name+": CPU of all nodes until the last reply, s", m.nodeUsage().cpuSeconds-before.cpuSeconds)
 	if err != nil {
 		return report, err
 	}
@@ -257,7 +259,7 @@ func (m *crowdMeasurement) recoverFrom(ctx context.Context, fault crowdFault) (c
 // That backend is attached to a follower, so that the leader keeps its tunnels.
 func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	const victim = 1
-	report, err := m.recoverFrom(ctx, crowdFault{At: kill(m.backends[victim]), Backends: []uint32{victim}})
+	report, err := m.recoverFrom(ctx, "backend killed", crowdFault{At: kill(m.backends[victim]), Backends: []uint32{victim}})
 	if err != nil {
 		m.result.addDisconnects("backend killed: clients disconnected", report)
 		return fmt.Errorf("kill a backend: %w", err)
@@ -284,7 +286,7 @@ func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	m.killed = victim
 
 	backends := m.backendsOf(victim)
-	report, err := m.recoverFrom(ctx, crowdFault{At: kill(victim.Process), Node: m.urlOf(victim), Backends: backends})
+	report, err := m.recoverFrom(ctx, "node killed", crowdFault{At: kill(victim.Process), Node: m.urlOf(victim), Backends: backends})
 	if err != nil {
 		m.result.addDisconnects("node killed: other clients disconnected", report)
 		return fmt.Errorf("kill a node: %w", err)
