@@ -29,8 +29,8 @@ bench-rooms-durable: build $(JS_TOOLS) $(JS)/bench/durable/node_modules/.package
 
 bench-docs: build-bench ## measure crowds, transports, requests, uploads, isolation and reconnect storms; needs an idle machine
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
-	-bin/trunkline-bench crowd --conns 10000
-	-bin/trunkline-bench crowd --conns 40000
+	-bin/trunkline-bench crowd --tls --conns 10000
+	-bin/trunkline-bench crowd --tls --conns 40000
 	bin/trunkline-bench transports --duration 700ms --warmup 200ms
 	bin/trunkline-bench requests --rounds 5 --duration 1s
 	bin/trunkline-bench uploads --rounds 3
@@ -45,6 +45,18 @@ bench-peers: build-bench $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json
 	done; \
 	if [ -n "$$missing" ]; then $(APT_INSTALL) $$missing; fi
 	bin/trunkline-bench $(if $(filter file,$(origin BENCH)),peers $(PEERS),$(BENCH) --peers)
+
+# The profile is not named default.pgo, which every build would use: it gains nothing measurable, and recompiles all packages.
+PGO_PROFILE := cmd/trunkline/cpu.pgo
+pgo: ## renew the node's profile for profile-guided optimization (installs the peers of bench-peers)
+	profiles=$$(mktemp -d); trap 'rm -r "$$profiles"' EXIT; \
+	$(MAKE) bench-peers PEERS="--clients native --rounds 1 --only tick-tls,game-tls,echo-1k,request,static,link,udp --profile $$profiles"; \
+	go tool pprof -proto -symbolize none -output $(PGO_PROFILE) bin/trunkline "$$profiles"/*.pprof
+
+bench-pgo: ## compare builds with and without that profile
+	go build -pgo $(PGO_PROFILE) -ldflags "$(STAMPS)" -o $(BUILD)/pgo/ ./cmd/trunkline
+	$(MAKE) bench-peers PEERS="--clients native --only game-tls,echo-1k,request,static,join-tls \
+	  --binary $(BUILD)/pgo/trunkline --against bin/trunkline"
 
 INSTALL_POSTGRES = command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || $(APT_INSTALL) postgresql
 
