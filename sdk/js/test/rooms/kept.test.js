@@ -75,6 +75,20 @@ test("a lost write is found among thousands of objects", async (t) => {
   assert.match(world.errors.join(), /state\.ball\.x/);
 });
 
+test("a lost write is found while calls add more objects than a tick checks", async (t) => {
+  const world = new World(t, class extends Pitch {
+    #ball = this.state.ball;
+    spawn = call(() => void (this.state.rocks = Array.from({ length: 100 }, () => ({ x: 0 }))));
+    tick() { if (this.state.rocks.length) this.#ball.x++; }
+  });
+  const ann = await world.join("ann");
+  for (let i = 0; i < 30; i++) {
+    void ann.spawn();
+    await pass(100);
+  }
+  assert.match(world.errors.join(), /state\.ball\.x/);
+});
+
 test("a lost write that lasts for only two ticks is reported, whenever it happens", async (t) => {
   for (let hitAt = 5; hitAt < 10; hitAt++) {
     const { errors } = await play(t, class extends Pitch {

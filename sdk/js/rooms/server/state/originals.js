@@ -17,8 +17,8 @@ export class Originals {
   /** @type {Set<WeakRef<object>>} */
   #references = new Set();
   #registry = new FinalizationRegistry((/** @type {WeakRef<object>} */ reference) => this.#references.delete(reference));
-  /** Yields those that the current round has yet to check. */
-  #round = this.#references.values();
+  /** Those that the current round has yet to check. It is a copy, so that new objects cannot prolong it. @type {WeakRef<object>[]} */
+  #round = [];
   #hasFound = false;
 
   /** @param {object} firstState the constructor's */
@@ -39,24 +39,19 @@ export class Originals {
 
   /** Checks the next few originals, and returns the path of the room's first lost write, once. Call it after each tick. @param {object} state */
   findLostWrite(state) {
-    for (let left = Math.min(this.#references.size, CHECKS_PER_TICK); left > 0; left--) {
-      const object = this.#nextReference()?.deref(), added = object && this.#added.get(object);
+    if (!this.#round.length) this.#round = [...this.#references];
+    for (const reference of this.#round.splice(-CHECKS_PER_TICK)) {
+      const object = reference.deref(), added = object && this.#added.get(object);
       if (!added) continue;
       const { keys, content, suspect } = added, key = added.suspect = lostKeyOf(object, content, state, keys);
       // It must be lost twice, because the game may copy the value into the state in its next tick.
       if (key === undefined || suspect === undefined) continue;
       this.#hasFound = true;
       this.#references.clear();
+      this.#round = [];
       return formatPath([...keys, Array.isArray(object) ? Number(key) : key]);
     }
     return undefined;
-  }
-
-  #nextReference() {
-    const { value } = this.#round.next();
-    if (value) return value;
-    this.#round = this.#references.values();
-    return this.#round.next().value;
   }
 
   /** @param {object} object @param {Keys} keys */
