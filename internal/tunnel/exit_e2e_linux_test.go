@@ -24,7 +24,10 @@ func TestExitIsSeenWithAndWithoutReaping(t *testing.T) {
 		t.Error("a running process counts as exited")
 	}
 	time.AfterFunc(10*time.Millisecond, func() { _ = child.Process.Kill() })
-	if !hasExited(testTimeout) || !hasExited(testTimeout) {
+	if !hasExited(testTimeout) {
+		t.Error("an exit during the wait is missed")
+	}
+	if !hasExited(testTimeout) {
 		t.Error("a zombie counts as running")
 	}
 	_ = child.Wait()
