@@ -18,6 +18,7 @@ func TestShooterIsDeployedAndPlayedThroughACrashAndARelease(t *testing.T) {
 	w := newInternet(t)
 	game, host := w.newGameFrom("shooter"), w.boot("syd")
 	r := releases{deployedGame: game, host: host}
+	host.shareBootID()
 	r.deployFirst()
 	host.checkExposure()
 	game.checkImage()

@@ -99,7 +99,14 @@ func (s *server) backendService() string {
 	return running
 }
 
-// killBackend returns when systemd has started it again.
+// shareBootID shows the node the simulated host's boot ID, which is a bind mount that its unit's private /proc would lack. Call it before
+// the first deploy.
+func (s *server) shareBootID() {
+	s.run(`d=/run/systemd/system/trunkline.service.d; mkdir -p $d
+		printf '[Service]\nBindReadOnlyPaths=/proc/sys/kernel/random/boot_id\n' >$d/boot-id.conf`)
+}
+
+// killBackend returns when the node has seen the exit, and systemd has started the backend again.
 func (s *server) killBackend() {
 	mainPID := "systemctl show --value -p MainPID " + s.backendService()
 	const seenExits = "journalctl --no-pager --unit trunkline | grep -c 'gets no grace period' || true"
