@@ -12,8 +12,14 @@ import (
 
 func smokeCrowd(t *testing.T, binary string) {
 	t.Parallel()
+	for _, flag := range []string{"--tls=false", "--tls"} {
+		t.Run(flag, func(t *testing.T) { runCrowd(t, binary, flag) })
+	}
+}
+
+func runCrowd(t *testing.T, binary, tlsFlag string) {
 	var progress bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "crowd", "--binary", binary, "--conns=300", "--interval=1s", "--leader", "--tls", "--json")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "crowd", "--binary", binary, "--conns=300", "--interval=1s", "--leader", tlsFlag, "--json")
 	cmd.Stderr = &progress
 	out, err := cmd.Output()
 	var result crowdResult
