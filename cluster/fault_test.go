@@ -446,16 +446,7 @@ func TestKeyIsRotatedUnderLoad(t *testing.T) {
 			t.Errorf("%d creates have an unknown outcome", l.unknown)
 		}
 		l.stopAndVerify(t, c)
-		c.WaitUntil("gossip knows all", func() bool {
-			for _, n := range c.All() {
-				for _, m := range n.Get().Members() {
-					if m.Status != "live" {
-						return false
-					}
-				}
-			}
-			return true
-		})
+		c.WaitGossip()
 	})
 }
 

@@ -30,6 +30,7 @@ func formLarge(t *testing.T) (c *clustertest.Cluster, nonVoters []*clustertest.N
 func TestLoadsOfALargeClusterTravelThroughTheLeader(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c, nonVoters := formLarge(t)
+		c.WaitGossip() // the leader sends loads only to the peers that it knows
 		owner, other := nonVoters[0], nonVoters[1]
 		id := register(t, owner, "a").Backend
 		allHave := func(want uint32) func() bool {

@@ -174,6 +174,19 @@ func (c *Cluster) WaitVoters(want int) {
 	})
 }
 
+// WaitGossip waits until every node lists every member as live. Gossip can lag behind a join by 10 s, if the announcement misses a node.
+func (c *Cluster) WaitGossip() {
+	c.t.Helper()
+	c.WaitUntil("gossip knows all", func() bool {
+		for _, n := range c.All() {
+			if slices.ContainsFunc(n.Get().Members(), func(m cluster.Member) bool { return m.Status != "live" }) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 const waitTimeout = 2 * time.Minute
 
 // WaitUntil polls done until it returns true. After two minutes it fails the test, using what to describe the condition.
