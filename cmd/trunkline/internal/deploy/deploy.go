@@ -32,7 +32,7 @@
 //	app.go         the game's app, and its secret
 //	environment.go the variables that backends need
 //	tests.go       the game's tests
-//	replay.go      the replay of recorded play on its code, with what access.go provides for server calls
+//	replay*.go     the replay of recorded play on its code, with what access.go provides for server calls
 //	build.go       the game's build
 //	checkout.go    the check that its checkout has the live commit
 //	origin.go      its commit, and who deployed it when

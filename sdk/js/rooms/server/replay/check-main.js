@@ -1,4 +1,4 @@
-// The program that `trunkline deploy` runs in a project. cmd/trunkline/internal/deploy/replay.go defines its input and its output.
+// The program that `trunkline deploy` runs in a project. cmd/trunkline/internal/deploy/replay*.go define its input and its output.
 
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
