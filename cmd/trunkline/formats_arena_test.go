@@ -27,6 +27,9 @@ func TestRealTimeRoomsOfEveryReleaseContinue(t *testing.T) {
 			continue
 		}
 		t.Run(release.Commit, func(t *testing.T) { checkArenaContinues(t, formats.Unpack(t, release.Commit)) })
+		if release.Minor >= 9 { // earlier releases have no recordings
+			t.Run(release.Commit+"/club", func(t *testing.T) { checkClubContinues(t, formats.Unpack(t, release.Commit)) })
+		}
 	}
 }
 
@@ -41,18 +44,32 @@ func checkArenaContinues(t *testing.T, f *formats.Files) {
 		}
 	}
 
-	script := func(ctx context.Context, name string, args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(ctx, "node", append([]string{"../../test/formats/testdata/" + name, "../.."}, args...)...)
+	n := startReleased(t, f, f.Path("data"))
+	playScripts(t, secret,
+		[]string{"arena.mjs", n.ports.Tunnel[0], f.Path("arena")},
+		[]string{"arena-players.mjs", "http://" + n.ports.Client[0], f.Match})
+}
+
+// checkClubContinues covers recordings, parties, and an object in two places.
+func checkClubContinues(t *testing.T, f *formats.Files) {
+	n := startReleased(t, f, f.Path("data"))
+	playScripts(t, formats.Secret("club"),
+		[]string{"club.mjs", n.ports.Tunnel[0], f.Path("club"), "later"},
+		[]string{"club-players.mjs", "http://" + n.ports.Client[0], "check", f.Squad})
+}
+
+// playScripts starts a backend, and waits for its players to succeed. Each is a script in test/formats/testdata, with its arguments.
+func playScripts(t *testing.T, secret string, backend, players []string) {
+	t.Helper()
+	run := func(ctx context.Context, script []string) error {
+		cmd := exec.CommandContext(ctx, "node", append([]string{"../../test/formats/testdata/" + script[0], "../.."}, script[1:]...)...)
 		cmd.Env = append(os.Environ(), "APP_SECRET="+secret)
 		cmd.Stderr = os.Stderr
-		return cmd
+		return cmd.Run()
 	}
-	n := startReleased(t, f, f.Path("data"))
-	testenv.Go(t, func(ctx context.Context) error {
-		return script(ctx, "arena.mjs", n.ports.Tunnel[0], f.Path("arena")).Run()
-	})
+	testenv.Go(t, func(ctx context.Context) error { return run(ctx, backend) })
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	testenv.Check(t, script(ctx, "arena-players.mjs", "http://"+n.ports.Client[0], f.Match).Run())
+	testenv.Check(t, run(ctx, players))
 }

@@ -75,6 +75,17 @@ func checkSenders(t *testing.T, b formats.Backend, room string, want map[string]
 	}
 }
 
+func (n releasedNode) checkStoredDeadLetter(t *testing.T, app string) {
+	t.Helper()
+	got, err := n.api.DeadLetters(t.Context(), wire.AppIDOf(formats.Secret(app)).String(), "bounced", admin.DeadLetterRequest{})
+	if err != nil || len(got.List) != 1 {
+		t.Fatalf("the dead letters of %s: got %+v, %v", app, got, err)
+	}
+	if l := got.List[0]; l.Target != "picky" || l.Reason != "refused" || string(l.Data) != "unwanted" {
+		t.Errorf("the dead letter of %s is %+v", app, l)
+	}
+}
+
 // checkStoredHome needs the room "due" to be loaded.
 func (n releasedNode) checkStoredHome(t *testing.T, b formats.Backend) {
 	t.Helper()

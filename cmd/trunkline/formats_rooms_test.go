@@ -117,6 +117,9 @@ func (n releasedNode) checkStoredApp(t *testing.T, release formats.Release, app,
 		n.checkStoredHome(t, b)
 		n.checkStoredPosts(t, app, token, b)
 	}
+	if release.Minor >= 9 {
+		n.checkStoredDeadLetter(t, app)
+	}
 }
 
 // checkStoredPlayer returns to the room "playing". Only the stored list of players tells the backend to wait for this one alone.

@@ -53,7 +53,9 @@ func TestDataDirectoryOfEveryReleaseOpens(t *testing.T) {
 			for _, token := range f.Tokens {
 				n.checkLogin(t, token)
 			}
-			n.checkGuestsRemain(t)
+			if release.Minor <= 8 {
+				n.checkGuestsRemain(t)
+			}
 			n.checkTokens(t)
 		})
 	}
@@ -151,6 +153,9 @@ func (n releasedNode) checkTable(t *testing.T, release formats.Release) {
 	}
 	if release.Minor >= 8 {
 		wantApps, wantRooms = 12, 46
+	}
+	if release.Minor >= 9 {
+		wantApps, wantRooms = 14, 60
 	}
 	if err != nil || len(apps) != wantApps || string(gotText) != string(wantText) {
 		t.Errorf("apps: %v\n got %s\nwant %s", err, gotText, wantText)

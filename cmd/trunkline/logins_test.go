@@ -73,8 +73,9 @@ func TestAppsOfEveryReleaseKeepTheirGuests(t *testing.T) {
 			n.stop(t)
 
 			n = startReleased(t, f, f.Path("data"))
-			if n.logInAsGuest(t, listsNoLogin) == "" {
-				t.Error("the release's app has lost its guests")
+			// Up to 0.8.0, an app that listed no login method had guests.
+			if got, want := n.logInAsGuest(t, listsNoLogin) != "", release.Minor <= 8; got != want {
+				t.Errorf("the release's app allows guests: got %v, want %v", got, want)
 			}
 			if n.logInAsGuest(t, created) != "" {
 				t.Error("an app that was created after the upgrade allows guests")

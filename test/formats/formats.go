@@ -41,6 +41,7 @@ var Releases = []Release{
 	{"2b01da55", 6, 6},
 	{"414f93e5", 7, 7},
 	{"265c167f", 8, 7},
+	{"576b6a8e", 9, 8},
 }
 
 // Files is a private copy of a release's files, with the facts that the release reported about them.
@@ -56,6 +57,7 @@ type Files struct {
 	Resting []admin.Room
 
 	Match string // the ID of the closed room of the app "arena", from 0.8.0 on
+	Squad string // the ID of the real-time room of the app "club", from 0.9.0 on
 
 	dir string
 }
