@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -47,6 +48,7 @@ func upgradeLastRelease(t *testing.T, regions ...string) {
 	operate("admin", "--", "users", "ban", "cheater", "--for=24h")
 	browser := w.startBrowser()
 	match := startMatch(t, browser, gameURL)
+	spareExpired := time.After(time.Minute)
 	bots := g.startLedger(regions...)
 
 	g.run(fmt.Sprintf("%q upgrade", harness.Binary(t)))
@@ -61,6 +63,9 @@ func upgradeLastRelease(t *testing.T, regions ...string) {
 
 	// The guests keep their seats, first in the old client, and then in the new one.
 	match.move()
+	// Chromium opens a spare connection to a distant host, and keeps it for a minute. A 0.8.0 node writes an HTTP/1.1 408 to it, which
+	// fails the first page load after the node's restart.
+	<-spareExpired
 	for _, player := range match.players {
 		player.Reload()
 	}
