@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -77,7 +78,7 @@ func (l *workload) checkTablesMatch() {
 	running.WaitAll("all nodes to list the same rooms", func(n *harness.Node) bool {
 		return maps.EqualFunc(n.Rooms(l.app), running[0].Rooms(l.app), func(a, b admin.Room) bool {
 			a.Sessions = b.Sessions // session counts may differ between nodes, so ignore them
-			return a == b
+			return reflect.DeepEqual(a, b)
 		})
 	})
 }
