@@ -3,6 +3,7 @@ import { kindsOf } from "../server/host/kind.js";
 import { messageOf } from "../server/host/reporter.js";
 import { Replay } from "../server/replaying.js";
 import { diff } from "../shared/patch.js";
+import { splitName } from "../shared/protocol.js";
 /** @import { Rooms } from "../server/handlers.js" */
 /** @import { Played, Recording } from "../server/replaying.js" */
 /** @import { Patch } from "../shared/patch.js" */
@@ -12,7 +13,7 @@ import { diff } from "../shared/patch.js";
 
 /** Returns the settings of a recording's room, if it is a real-time one. @param {Rooms} rooms @param {Recording} recording */
 export function realtimeOf(rooms, { room }) {
-  return kindsOf(rooms).find(({ name }) => name === room.split(":")[0])?.realtime;
+  return kindsOf(rooms).find(({ name }) => name === splitName(room).kind)?.realtime;
 }
 
 /** Replays a recording, and yields what a user's client received. @param {Rooms} rooms @param {Recording} recording @param {string} user @returns {AsyncGenerator<Frame>} */

@@ -67,6 +67,12 @@ export function nameOf(kind, id) {
   return id ? `${kind}:${id}` : kind;
 }
 
+/** Reverses nameOf. @param {string} name */
+export function splitName(name) {
+  const [kind, ...rest] = name.split(":");
+  return { kind, id: rest.join(":") };
+}
+
 /** Encodes a use of a room's method as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
 export function encodeUse(method, args) {
   const given = args.slice(0, args.findLastIndex((arg) => arg !== undefined) + 1);

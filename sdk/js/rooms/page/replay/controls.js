@@ -1,6 +1,7 @@
 // The page of `npm run replay -- watch`. It keeps all of one player's views, and plays them to the game's page in a frame.
 
 import { apply } from "../../shared/patch.js";
+import { splitName } from "../../shared/protocol.js";
 /** @import { Frame } from "../../replay/frames.js" */
 
 /** What the game's frame gets. `attach` starts the playback, and returns the current view's message. @typedef {{ room: string, user: string, attach(): object }} Source */
@@ -15,7 +16,7 @@ const slider = $("input"), picker = $("select");
 
 /** @type {{ room: string, players: { user: string, name: string }[], realtime?: { tickEvery: number } }} */
 const { room, players, realtime } = await (await fetch("about")).json();
-const id = room.split(":").slice(1).join(":");
+const { id } = splitName(room);
 
 /** @type {(Omit<Frame, "patches"> & { view: unknown })[]} */
 let frames = [];

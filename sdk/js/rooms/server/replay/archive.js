@@ -1,5 +1,6 @@
 // The hidden rooms that hold and list recordings. Only rooms and servers can reach their methods.
 
+import { splitName } from "../../shared/protocol.js";
 import { Room, refuse } from "../room.js";
 import { ARCHIVE, CATALOG, DAY_MS, HOUR_MS, withUsers } from "./format.js";
 /** @import { Summary } from "./format.js" */
@@ -20,7 +21,7 @@ const groupOf = (time) => Math.floor(time / GROUP_MS);
 /** Rounding up the expiry spares a catalog most updates and alarms. @param {Summary} summary @returns {Listing} */
 function listingOf({ id, room, users, names = [], functions = [], startedAt, expiresAt }) {
   const until = Math.ceil(expiresAt / HOUR_MS) * HOUR_MS;
-  return { id, room, users, names, functions: functions.map((name) => `${room.split(":")[0]}.${name}`), startedAt, until };
+  return { id, room, users, names, functions: functions.map((name) => `${splitName(room).kind}.${name}`), startedAt, until };
 }
 
 class Hidden extends Room {
@@ -123,7 +124,7 @@ class Catalog extends Hidden {
   /** Returns the IDs that match, newest first. @param {Filter} filter */
   find({ kind, room, user, name, function: called, before = Infinity, limit }) {
     const matches = (/** @type {Listing} */ each) => each.startedAt < before
-      && (!kind || each.room?.split(":")[0] === kind)
+      && (!kind || splitName(each.room ?? "").kind === kind)
       && (!room || each.room === room || each.room?.endsWith(`:${room}`))
       && (!user || each.users?.includes(user))
       && (!name || each.names?.some((own) => own.toLowerCase().includes(name.toLowerCase())))

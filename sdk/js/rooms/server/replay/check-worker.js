@@ -2,6 +2,7 @@
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
+import { splitName } from "../../shared/protocol.js";
 import { kindsOf } from "../host/kind.js";
 import { Replay } from "./replay.js";
 /** @import { Job, Progress } from "./check.js" */
@@ -24,7 +25,7 @@ const report = (/** @type {Progress} */ progress) => parentPort?.postMessage(pro
 
 /** @param {Job} job */
 async function check({ recording, until, end, restarts }) {
-  const where = { recording: recording.id, room: recording.room }, [kind] = recording.room.split(":");
+  const where = { recording: recording.id, room: recording.room }, { kind } = splitName(recording.room);
   if (typeof rooms[kind] !== "function") {
     return report({ verdict: "differs", finding: { ...where, position: 0, function: kind, reason: "the game no longer has this kind" } });
   }

@@ -1,6 +1,7 @@
 // The stored form of a recording. Every later release must be able to read it.
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { splitName } from "../../shared/protocol.js";
 /** @import { Access, Caller } from "../host/run.js" */
 
 /**
@@ -57,7 +58,7 @@ import { deflateRawSync, inflateRawSync } from "node:zlib";
 export const FORMAT = 1;
 /** The hidden kinds. */
 export const ARCHIVE = "trunkline-recording", CATALOG = "trunkline-recordings";
-export const isRecordingRoom = (/** @type {string} */ name) => [ARCHIVE, CATALOG].includes(name.split(":")[0]);
+export const isRecordingRoom = (/** @type {string} */ name) => [ARCHIVE, CATALOG].includes(splitName(name).kind);
 export const HOUR_MS = 3_600_000, DAY_MS = 24 * HOUR_MS;
 
 /** A summary must fit into a post. */

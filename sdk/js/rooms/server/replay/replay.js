@@ -1,3 +1,4 @@
+import { splitName } from "../../shared/protocol.js";
 import { kindsOf, versionsOf } from "../host/kind.js";
 import { messageOf } from "../host/reporter.js";
 import { recordConstantsOnce } from "../state/constants.js";
@@ -66,7 +67,7 @@ export class Replay {
    * @param {{ functionTimeout?: number, checkViews?: boolean }} [options] `checkViews` also runs the online users' views after each function
    */
   constructor(rooms, recording, options = {}) {
-    const [name] = recording.room.split(":"), Class = Object.hasOwn(rooms, name) && rooms[name];
+    const name = splitName(recording.room).kind, Class = Object.hasOwn(rooms, name) && rooms[name];
     if (typeof Class !== "function") throw new Error(`cannot replay the recording ${recording.id}: the game has no class for the kind ${name}`);
     wrapGlobals();
     recordBuiltins();

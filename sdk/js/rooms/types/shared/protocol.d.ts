@@ -155,5 +155,10 @@ export declare const JOIN_FAILED = "Try again";
 export declare const INTERNAL = 1011;
 /** Returns a room's name: "kind:id", or only the kind if the ID is empty. @param {string} kind @param {string} id */
 export declare function nameOf(kind: string, id: string): string;
+/** Reverses nameOf. @param {string} name */
+export declare function splitName(name: string): {
+    kind: string;
+    id: string;
+};
 /** Encodes a use of a room's method as the JSON text `["method", argument, ...]`. @param {string} method @param {unknown[]} args */
 export declare function encodeUse(method: string, args: unknown[]): string;
