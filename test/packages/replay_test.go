@@ -81,11 +81,16 @@ func (g *deployedGame) deployForBots(template string) (play func()) {
 	return play
 }
 
+// newestRecording returns the first ID that the deployed game lists, or "".
+func (g *deployedGame) newestRecording() string {
+	return regexp.MustCompile(`\b[0-9a-f]{16}\b`).FindString(g.succeeds("replay list"))
+}
+
 // stopsTypo expects that a change does not reach the host, and that the command in the error fails until it is reverted.
 func (g *deployedGame) stopsTypo(file, correct, typo, function string) {
 	g.replace(file, correct, typo)
 	harness.WaitFor(g.t, "a recording with "+function, func() bool {
-		id := regexp.MustCompile(`\b[0-9a-f]{16}\b`).FindString(g.succeeds("replay list"))
+		id := g.newestRecording()
 		return id != "" && g.npmRun("replay test "+id).Run() != nil
 	})
 

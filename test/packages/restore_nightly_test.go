@@ -69,6 +69,7 @@ func TestDeployedGameIsRestoredAfterADisaster(t *testing.T) {
 func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 	w := newInternet(t)
 	game, bucket := newTradingGame(w), w.startBucket()
+	game.replace("server/match.ts", "  join() {", "  start() { this.state.moves++; }\n  join() {")
 	fra, iad := w.boot("fra"), w.boot("iad")
 	syd := w.boot("syd")
 	game.list(bucket, "fra", "iad", "syd")
@@ -92,6 +93,13 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 		harness.WaitFor(t, "the clock", func() bool { return w.storedRooms("game").clocks == clocks })
 	}
 	wind()
+	game.env = append(game.env, "NODE_EXTRA_CA_CERTS="+w.rootFile)
+	startMatches(game, fra)
+	var recording string
+	harness.WaitFor(t, "a recording", func() bool {
+		recording = game.newestRecording()
+		return recording != ""
+	})
 	fra.run("systemctl start game-backup")
 	wind()
 
@@ -114,6 +122,8 @@ func TestDeployedGameReturnsAfterItsFirstHostIsLost(t *testing.T) {
 			t.Fatalf("the game from the backup %s has %d clocks, want %d", place, got, clocks)
 		}
 		game.trader("join").must()
+		game.succeeds("replay list", recording)
+		game.succeeds("replay test " + recording)
 	}
 	goOnWithout := func(lost string, regions ...string) {
 		harness.Check(t, w.servers[lost].machine.Close())
