@@ -327,7 +327,10 @@ export class Backend {
   /** @param {ReturnType<typeof parseAddress>[]} targets @param {Bucket | undefined} bucket */
   async #run(targets, bucket) {
     const { signal } = this.#stop, { log, store } = this.#router;
-    if (store) this.#registration.storeID = await checkStore(store);
+    if (store) {
+      await Promise.resolve(); // the rest of the program's startup may block for long, and would use up the store's timeouts
+      this.#registration.storeID = await checkStore(store);
+    }
     await this.#ownership?.start(this.#registration.storeID);
     if (bucket) await warnIfVersioned(bucket, log);
     void store?.run(this.#registration.storeID, signal, () => this.#router.rooms.size > 0);

@@ -205,6 +205,19 @@ test("a message that throws is skipped without its changes", async (t) => {
   assert.equal(await stored(store), "abc");
 });
 
+test("the program's startup does not count toward the timeouts of the store's first call", async (t) => {
+  const bucket = memoryBucket(), steps = [];
+  const read = (...args) => {
+    steps.push("read");
+    return bucket.read(...args);
+  };
+  queueMicrotask(() => steps.push("constants")); // as typed rooms do
+  const { ready } = new App(t, node).serve(appending, { store: { ...bucket, read } });
+  steps.push("module");
+  await ready;
+  assert.deepEqual(steps.slice(0, 3), ["module", "constants", "read"]);
+});
+
 test("a backend with an unusable store does not attach", async (t) => {
   const used = () => memoryBucket(new Map([["id", Buffer.from("00000007\n")]]));
   for (const [store, message] of [
