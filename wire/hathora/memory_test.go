@@ -1,3 +1,7 @@
+// The race detector turns off a compiler optimization without which encoding/json allocates its buffers twice.
+
+//go:build !race
+
 package hathora
 
 import (
