@@ -42,11 +42,12 @@ fuzz: ## run each fuzz target for FUZZTIME (30s)
 
 race-all: race race-rest race-faults race-node ## run the tests of all packages, and the suites faults and node, with the race detector
 
+# In the gate, these two get only the CPU time that other steps leave.
 race-rest: build-race npm $(JS_TOOLS) $(MINIO)
-	@$(LOGGED) $(WITH_MINIO) $(RACE_TEST) $(filter-out . ./test/% $(RACE_PACKAGES),$(call packages_of,./...)) ./test/faultnet ./test/compat/hathora...
+	@$(LOGGED) $(WITH_MINIO) $(RACE_TEST) -timeout 1h $(filter-out . ./test/% $(RACE_PACKAGES),$(call packages_of,./...)) ./test/faultnet ./test/compat/hathora...
 
 race-faults:
-	@$(LOGGED) $(RACE_BUILD) $(GO_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
+	@$(LOGGED) $(RACE_BUILD) $(CHECK_TEST) $(RACE) -exec 'env $(RACE_ENV)' -parallel 2 ./test/faults
 
 # The tests in fake time have their nodes inside the test program, so that needs the detector too. The other nodes would inherit
 # RACE_ENV, which costs the memory that some tests measure.
