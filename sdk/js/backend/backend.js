@@ -328,7 +328,8 @@ export class Backend {
   async #run(targets, bucket) {
     const { signal } = this.#stop, { log, store } = this.#router;
     if (store) {
-      await Promise.resolve(); // the rest of the program's startup may block for long, and would use up the store's timeouts
+      // Start the store's timeouts after the caller's synchronous startup, and after the microtask in which typed rooms record constants.
+      await Promise.resolve();
       this.#registration.storeID = await checkStore(store);
     }
     await this.#ownership?.start(this.#registration.storeID);

@@ -62,7 +62,8 @@ export function handlersOf(rooms, options = {}) {
   if (typeof rooms !== "object" || !rooms) throw new TypeError("missing rooms: pass an object with a class for each kind, such as { lobby: Lobby }");
 
   recordBuiltins();
-  queueMicrotask(() => recordConstantsOnce(log)); // the calling module may define constants further down
+  // The calling module may define constants further down. Any later, this would delay the backend's store check and use up its timeouts.
+  queueMicrotask(() => recordConstantsOnce(log));
   const reporter = new Reporter(log, onError, inspect ? new RecentErrors() : undefined);
   const isolation = new TaskIsolation();
   const kinds = kindsOf({ ...rooms, ...recordingRooms }); // even if no class records, so that earlier recordings expire
