@@ -11,7 +11,7 @@ namespace Trunkline.Rooms
     /// </summary>
     internal sealed class Search
     {
-        private const double Deadline = 30_000, Patience = 25_000, PollEvery = 400, Silence = 3000;
+        private const double Deadline = 60_000, Patience = 25_000, PollEvery = 400, Silence = 3000;
         private const double Admission = 5000, LastSeat = 20_000, StoreAdmission = 10_000;
         private const int MaxAttempts = 20, MaxRefusals = 3;
 
@@ -215,7 +215,7 @@ namespace Trunkline.Rooms
             Leave();
             outcomes++;
             attempts++;
-            if (!isTaken) refusals++;
+            if (!isTaken && error is not TimeoutException) refusals++;
             if (attempts >= MaxAttempts || refusals >= MaxRefusals) Cancel(error);
             else if (isTaken && taken.Add(id)) retry = id;
             else skipped.Add(id);

@@ -19,7 +19,8 @@ import { CallError, Refusal } from "../shared/errors.js";
  * @property {() => void} stop removes the visit's listener
  */
 
-const DEADLINE_MS = 30_000;
+/** It outlasts a database failover, which takes up to 45 s. */
+const DEADLINE_MS = 60_000;
 const POLL_MS = 400;
 /** A room that has not admitted the player by then is skipped. The time doubles with each such room, in case every `join` is slow. */
 const ADMISSION_MS = 5000;
@@ -233,7 +234,7 @@ export class Search {
     this.#leave();
     this.#outcomes++;
     this.#attempts++;
-    if (!isTaken) this.#refusals++;
+    if (!isTaken && error.name !== "TimeoutError") this.#refusals++; // while the store is down, every room times out
     if (this.#attempts >= MAX_ATTEMPTS || this.#refusals >= MAX_REFUSALS) return this.cancel(error);
 
     if (isTaken && !this.#taken.includes(id)) {

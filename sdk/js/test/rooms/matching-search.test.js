@@ -83,3 +83,13 @@ test("a search outlasts two rooms that never load", async () => {
   const { game } = scriptedGame(firstUnskipped, stuck, stuck, room);
   assert.equal(await outcomeOf(game.table.match()), "m-3");
 });
+
+test("a search outlasts a database failover, during which no room loads", async () => {
+  const recovery = Date.now() + 45_000;
+  const anyUnskipped = (link, { n, call, input }) => {
+    if (!call) return room(link, { n });
+    link.receive(JSON.stringify({ replies: [{ n, value: { room: `m-${input.length}`, isFinal: true } }] }));
+  };
+  const { game } = scriptedGame(anyUnskipped, (link, message) => stalledRoom("loading", recovery - Date.now())(link, message));
+  assert.equal(await outcomeOf(game.table.match()), "m-4");
+});

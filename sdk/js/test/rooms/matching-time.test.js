@@ -206,7 +206,7 @@ test("a search times out if the matchmaker is unreachable, or a friend never sea
   const { cluster, search } = open(t), page = cluster.open("ann");
   page.vanish();
   const searches = [search("ann", { page }), search("bob", { party: ["bob", "cat"] })];
-  await pass(29_000);
+  await pass(59_000);
   assert.deepEqual(searches.map(({ error }) => error), [undefined, undefined]);
   await pass(1001);
   assert.deepEqual(searches.map(({ error }) => error.name), ["TimeoutError", "TimeoutError"]);

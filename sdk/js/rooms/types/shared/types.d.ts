@@ -183,7 +183,7 @@ export interface MatchOptions {
 export interface MatchEntrance<R> extends Entrance<R> {
     /**
      * Joins the fullest open room in the player's region, or a new one, and resolves with its handle. Pass a key, or the options. After
-     * 30 seconds without a seat, it rejects with an error named "TimeoutError".
+     * 60 seconds without a seat, it rejects with an error named "TimeoutError".
      */
     match(options?: string | MatchOptions): Promise<Handle<R>>;
     /** Opens a private room, and resolves with its handle. Friends join it by its `id`, which never opens another room. */

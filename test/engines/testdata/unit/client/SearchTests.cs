@@ -10,7 +10,7 @@ namespace Trunkline.Rooms.Tests
         {
             var (game, search, matchmaker) = Start();
             game.Suspend(3_600_000);
-            game.Run(28_900);
+            game.Run(58_900);
             Check.That(!search.IsCompleted, "the search goes on");
             game.Run(200);
             Check.That(search.Exception?.InnerException is TimeoutException && matchmaker.Link.IsClosing, "the search times out, and leaves");
@@ -29,6 +29,19 @@ namespace Trunkline.Rooms.Tests
                 matchmaker.Reply($"'value':{{'room':'{id}'}}"); // to a question from before
                 Check.That(matchmaker.Last["input"].ToString().Contains($"\"{id}\",{{", StringComparison.Ordinal), "the next question skips the room");
             }
+        }
+
+        public static void UnresponsiveRoomsDoNotEndASearch()
+        {
+            var (game, search, matchmaker) = Start();
+            foreach (var (id, limit) in new[] { ("a", 5000), ("b", 10_000), ("c", 20_000) })
+            {
+                matchmaker.Reply($"'value':{{'room':'{id}'}}");
+                game.Run(limit + 400);
+                Check.That(game["table:" + id].Link.IsClosed, "the search leaves");
+                matchmaker.Reply($"'value':{{'room':'{id}'}}"); // to a question from before
+            }
+            Check.That(!search.IsCompleted, "the search goes on");
         }
 
         public static void ASeatIsKeptIfTheMatchmakerIsUnresponsive()
