@@ -52,7 +52,8 @@ async function play(seed, { count, partySizes = [1], crashes = 0, regions = [und
     if (random() < crashes) setTimeout(() => cluster.crash("table-match"), random() * 500);
     await pass(random() * pick([20, 300, 5000]));
   }
-  await pass(35_000);
+  await pass(5000);
+  await pass(60_000); // a search's deadline
 
   assert.deepEqual(cluster.errors, []);
   assert.deepEqual(players.filter(({ room, error }) => !room && !error), [], "every search ends");
