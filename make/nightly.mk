@@ -53,7 +53,7 @@ race-faults:
 # RACE_ENV, which costs the memory that some tests measure.
 race-node: RACE_ENV :=
 race-node: build-race
-	@$(LOGGED) $(WITH_RACE) $(RACE_TEST) -parallel 2 ./test/node
+	@$(LOGGED) $(WITH_RACE) $(RACE_TEST) -timeout 40m -parallel 2 ./test/node
 
 compat: build-race npm ## run the tests of compat-clustered against a single node
 	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat
