@@ -62,7 +62,7 @@ export function handlersOf(rooms, options = {}) {
   if (typeof rooms !== "object" || !rooms) throw new TypeError("missing rooms: pass an object with a class for each kind, such as { lobby: Lobby }");
 
   recordBuiltins();
-  // The calling module may define constants further down. Any later, this would delay the backend's store check and use up its timeouts.
+  // The calling module may define constants further down. This must still precede the backend's store check, whose timeouts it would use up.
   queueMicrotask(() => recordConstantsOnce(log));
   const reporter = new Reporter(log, onError, inspect ? new RecentErrors() : undefined);
   const isolation = new TaskIsolation();
