@@ -82,6 +82,8 @@ namespace Trunkline.Rooms
         private void Poll()
         {
             poll.Start(PollEvery);
+            // Its join may have started the game, and awaits a commit.
+            if (visit is { FillsRoom: true } && visit.Room.Link.Waiting == WaitReason.SlowStore) visit.Since = loop.Now;
             if (visit is { IsSeated: true } && loop.Now - answeredAt > Silence)
             {
                 End();
@@ -234,7 +236,7 @@ namespace Trunkline.Rooms
         private sealed class Visit
         {
             public readonly RoomHandle Room;
-            public readonly double Since;
+            public double Since; // when its admission timeout started
             /// <summary>Whether the game had joined the room before the search, which must then leave the handle open.</summary>
             public readonly bool WasOpen;
             public bool IsSeated, IsFinal, FillsRoom, HasAwaitedStore;

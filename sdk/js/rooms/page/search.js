@@ -10,7 +10,7 @@ import { CallError, Refusal } from "../shared/errors.js";
  * @typedef {object} Visit
  * @property {any} room its handle
  * @property {boolean} wasOpen whether the game had joined the room before the search, which must then leave the handle open
- * @property {number} since
+ * @property {number} since when its admission timeout started
  * @property {boolean} isSeated
  * @property {boolean} isFinal
  * @property {boolean} fillsRoom
@@ -121,6 +121,7 @@ export class Search {
   #onPoll() {
     const visit = this.#visit, now = Date.now();
     if (visit?.isSeated && now - this.#answeredAt > SILENCE_MS) return this.#succeed();
+    if (visit?.fillsRoom && visit.room.waiting === "slow-store") visit.since = now; // its join may have started the game, and awaits a commit
     if (visit && !visit.isSeated && now - visit.since >= this.#admissionLimitOf(visit)) {
       this.#admissionMs *= 2;
       return this.#onRefusal(timeoutError("the offered room did not respond"));

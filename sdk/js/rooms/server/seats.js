@@ -13,7 +13,7 @@ import { constructedID } from "./room.js";
 
 const MAX_SEATS = 1000;
 const OTHER_REGIONS_AFTER_MS = 10_000;
-/** A longer wait would leave no time for the move before the search's deadline. */
+/** A longer wait would leave no time for the move before the search's `PATIENCE_MS` ends. */
 const MAX_REGION_WAIT_MS = 20_000;
 
 /** The seats of a room, as `seats` returns them. */

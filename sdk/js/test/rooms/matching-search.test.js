@@ -78,6 +78,17 @@ for (const [reason, ms, want] of [["loading", 7000, "m-1"], ["slow-store", 7000,
   });
 }
 
+for (const [reason, want] of [["slow-store", "m-1"], ["loading", "m-2"], ["slow-handler", "m-2"]]) {
+  test(`a search whose last seat waits 45 s with the reason ${reason} ends in ${want}`, async () => {
+    const lastSeats = (link, { n, call, input }) => {
+      if (!call) return room(link, { n });
+      link.receive(JSON.stringify({ replies: [{ n, value: { room: `m-${input.length}`, isFinal: true, fillsRoom: true } }] }));
+    };
+    const { game } = scriptedGame(lastSeats, stalledRoom(reason, 45_000), room);
+    assert.equal(await outcomeOf(game.table.match()), want);
+  });
+}
+
 test("a search outlasts two rooms that never load", async () => {
   const stuck = (link) => link.noteConnection(true, "loading");
   const { game } = scriptedGame(firstUnskipped, stuck, stuck, room);

@@ -44,6 +44,19 @@ namespace Trunkline.Rooms.Tests
             Check.That(!search.IsCompleted, "the search goes on");
         }
 
+        public static void TheLastSeatIsKeptWhileItsRoomWaitsForACommit()
+        {
+            var (game, _, matchmaker) = Start();
+            matchmaker.Reply("'value':{'room':'a','fillsRoom':true}");
+            var link = game["table:a"].Link;
+            link.NoteConnection(true, WaitReason.SlowStore, null);
+            game.Run(30_000);
+            Check.That(!link.IsClosed, "the search waits");
+            link.NoteConnection(true, WaitReason.None, null);
+            game.Run(20_400);
+            Check.That(link.IsClosed, "the search leaves");
+        }
+
         public static void ASeatIsKeptIfTheMatchmakerIsUnresponsive()
         {
             var (game, search, matchmaker) = Start();
